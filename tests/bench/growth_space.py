@@ -69,7 +69,7 @@ def time_status(host):
 
 def counts_only_after_changes(host, chunks):
     """A count reads all manifests, so the bytes that the host reads show whether there was one."""
-    time.sleep(IDLE_S)  # a minute after its start, a host reads them for another reason, as 0.8.0 does
+    time.sleep(IDLE_S)  # a minute after its start, a host reads them for another reason
     start = bytes_read(host)
     host.create("without data")
     for _ in range(IDLE_S):
@@ -89,8 +89,8 @@ def judge(host, chunks):
     say(f"The count of {chunks} chunks is {share:.2f} of the truth.")
     rests = counts_only_after_changes(host, chunks)
     now = time_status(host)
-    cost_until_rest(host.stop().start(releases.release("0.8.0")))
-    quick = compare((f"{chunks} chunks", "0.8.0", "now"), time_status(host), now, dict.fromkeys(now, 1.5))
+    cost_until_rest(host.stop().start(releases.release()))
+    quick = compare((f"{chunks} chunks", releases.PREVIOUS, "now"), time_status(host), now, dict.fromkeys(now, 1.5))
     return abs(share - 1) <= 0.25 and rests and quick
 
 

@@ -13,16 +13,11 @@ TCP_SHARE = 1448 / 1514  # of an Ethernet frame is data
 
 
 class OneLinkCluster(netlab.NetCluster):
-    """Clients use the hosts' own network. @programs has a folder for each host that runs another release."""
-
-    def __init__(self, hosts: int = 3, programs: dict[str, str] | None = None) -> None:
-        super().__init__(hosts)
-        self.programs = programs or {}
+    """Clients use the hosts' own network."""
 
     def form(self) -> None:
         for member in self.members:
             member.client_ip = member.peer_ip
-            member.programs = self.programs.get(member.name, member.programs)
         super().form()
 
     def wipe(self, *names: str) -> None:

@@ -11,7 +11,7 @@ from lib import caches
 
 from .images import Images
 from .network import OneLinkCluster, Site, place, traffic
-from .stores import PREVIOUS, Peer, Place, Previous, Store, Tessera, enter_own_network
+from .stores import Peer, Place, Previous, Store, Tessera, enter_own_network
 from .system import curl, once_started, share_priority
 from .tables import Figures, keep
 
@@ -100,7 +100,7 @@ class Senders:
 
     def loopback_rows(self) -> Iterator[Row]:
         for file in self.files:
-            yield (f"time over loopback for {file}, compared with {PREVIOUS}",
+            yield (f"time over loopback for {file}, compared with {Previous.name}",
                    [self.median(f"{file} by {sender} of {Tessera.name}", "seconds") / self.median(f"{file} by {sender} of {Previous.name}", "seconds")
                     for sender in SENDERS], bounds.at_most(aim=1.05))
 

@@ -22,8 +22,6 @@ from .system import START_SECONDS, curl, disk_bytes, once_started, run, temporar
 
 PACKAGES = {"garage": "garage", "minio": "minio-server", "nginx": "nginx"}  # by program
 LOCAL_ADDRESS = "192.0.2.1"  # MinIO refuses loopback addresses for its hosts; this one exists only in our namespace
-BASELINE = "0.6.0"  # the last release that neither compressed nor relayed chunks
-PREVIOUS = "0.9.0"
 
 
 class Place(NamedTuple):
@@ -163,26 +161,22 @@ class Tessera(Store):
         self.settle()
 
 
-class Baseline(Tessera):
-    name, release = f"Tessera {BASELINE}", BASELINE
+class Previous(Tessera):
+    name = f"Tessera {releases.PREVIOUS}"
     settings = "It has its default settings."
 
     def __init__(self, stack: contextlib.ExitStack, cluster: lib.Cluster | None = None) -> None:
-        self.bin = releases.release(self.release)
+        self.bin = releases.release()
         self.programs = {"TESSERA_BIN": self.bin}
         with mock.patch.dict(os.environ, self.programs):
             super().__init__(stack, cluster)
 
     def version(self) -> str:
-        return f"at commit {releases.RELEASES[self.release]}"
+        return f"at commit {releases.RELEASES[releases.PREVIOUS]}"
 
     def empty_last_host(self) -> None:
         with mock.patch.dict(os.environ, self.programs):
             super().empty_last_host()
-
-
-class Previous(Baseline):
-    name, release = f"Tessera {PREVIOUS}", PREVIOUS
 
 
 class Glance(Store):

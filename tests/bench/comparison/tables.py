@@ -4,7 +4,7 @@ import measure
 from bounds import SHOWN, at_least, at_most
 from measure import say
 
-from .stores import Baseline, Previous
+from .stores import Previous
 
 Figures = dict[str, list[dict[str, float]]]
 
@@ -37,9 +37,9 @@ RATIOS = (
       for what, figure in (("a real image's upload", "qcow2 upload"), ("its download", "qcow2 download"),
                            ("a compressed image's upload", "compressed upload"), ("its download", "compressed download"),
                            ("an upload to two hosts", "two hosts upload"), ("its download", "two hosts download"))),
-    (f"an upload's CPU time, compared with {Baseline.name}", "upload Tessera", f"upload {Baseline.name}", "cpu", at_most(limit=1.2, aim=1.05)),
-    (f"a refill's CPU time, compared with {Baseline.name}", "refill Tessera", f"refill {Baseline.name}", "cpu", at_most(limit=1.2, aim=1.05)),
-    (f"a download's CPU time, compared with {Baseline.name}", "download Tessera", f"download {Baseline.name}", "cpu", at_most(limit=1.2, aim=1.05)),
+    (f"an upload's CPU time, compared with {Previous.name}", "upload Tessera", f"upload {Previous.name}", "cpu", at_most(limit=1.2, aim=1.05)),
+    (f"a refill's CPU time, compared with {Previous.name}", "refill Tessera", f"refill {Previous.name}", "cpu", at_most(limit=1.2, aim=1.05)),
+    (f"a download's CPU time, compared with {Previous.name}", "download Tessera", f"download {Previous.name}", "cpu", at_most(limit=1.2, aim=1.05)),
     ("a drain's rate, compared with a refill's", "drain Tessera", "refill Tessera", "rate", at_least(limit=0.5)),
     ("a drain's CPU time, compared with a refill's", "drain Tessera", "refill Tessera", "cpu", at_most(limit=3)),
     ("a rebalance's rate, compared with a refill's", "rebalance Tessera", "refill Tessera", "rate", at_least(limit=0.5)),

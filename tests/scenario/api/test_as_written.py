@@ -25,7 +25,7 @@ def check_errors(cluster, results, client):
     results.equal("errors have the form that the client takes", list(kinds.values()), ["text/html", "application/json", "text/plain"])
     reply = client.call("GET", "/v2/images/%3Cb%3E", headers={"Accept": "*/*", "User-Agent": "test"})
     results.check("what a user wrote stays text in the page", b"<b>" not in reply.data, repr(reply.data))
-    results.equal("tessera of 0.1.0, which sends no User-Agent, gets JSON",
+    results.equal("a client that sends no User-Agent gets JSON",
                   client.call("GET", path, headers={"Accept": "*/*"}).json()["error"]["code"], 404)
 
 

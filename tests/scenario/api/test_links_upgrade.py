@@ -4,7 +4,6 @@ import os
 import lib
 from lib.link_calls import Links
 from lib.releases import release
-from lib.tenant_shell import Shell
 
 LONG_ONLY = True
 
@@ -21,14 +20,11 @@ def body(cluster, results):
     links, owner = Links(cluster, results), cluster.token("host1", "demo")
     image = links.image(owner)
     route = f"/v1/images/{image}/links"
-    shell = Shell(cluster, results, cluster.environment("host1"))
-    shell.refused(f"tessera image upload {cluster.host('host1')['api_url']}/disk --sha256 {'0' * 64}", 3, "would ignore --sha256")
-    for name in ("host1", "host2"):
+    early = links.make(owner, image)
+    for name in cluster.names():
         replace(cluster, name, lib.BIN)
-        results.check("an old host prevents links", lib.wait_until(lambda: b"older version" in links.call(owner, "POST", route).data, 20, 0.5))
-    replace(cluster, "host3", lib.BIN)
-    assert lib.wait_until(lambda: links.call(owner, "POST", route).status == 201, 20, 0.5)
     links = Links(cluster, results)
+    links.works("that the previous release has made", early)
     link, revoked = links.make(owner, image), links.make(owner, image)
     replace(cluster, "host3", old)
     links.ok(owner, "DELETE", f"{route}/{revoked['id']}")
@@ -45,5 +41,5 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    os.environ["TESSERA_BIN"] = release("0.2.0")
+    os.environ["TESSERA_BIN"] = release()
     raise SystemExit(lib.run_test("links_upgrade", body))

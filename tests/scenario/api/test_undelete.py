@@ -1,14 +1,13 @@
 """docs/undelete.md: with delete_delay, a deleted image is gone for every client, and yet its data is kept like any other until the
-delay ends. LONG=1 adds release 0.3.0, which must neither get the setting nor read a deleted image."""
+delay ends."""
 import contextlib
 import json
 import os
 import pathlib
-import subprocess
 import time
 
 import lib
-from lib import browser, caches, machines, manual, releases, remedy
+from lib import browser, caches, machines, manual, remedy
 from lib.bent import preloaded
 from lib.link_calls import DATA, V3, Links, account
 from lib.migration import clouds, migrate
@@ -227,30 +226,6 @@ def clock_set_ahead(site, results):
     results.equal("a clock that jumps ahead ends no delay at once", list(deleted_on(one)), [image[0]])
 
 
-def older_release(site, results):
-    old = os.environ.get("TESSERA_OLD_BIN") or releases.release("0.3.0")
-    one, two = site.machine().start(), site.machine().start(old)
-    one.must("cluster", "init")
-    one.must("config", "set", "compress_images", "no")  # or host2 could not go back
-    two.join(one)
-    machines.await_voters(one, two)
-    code, said = one.command("config", "set", "delete_delay", "1d")
-    results.check("the setting waits for the last upgrade", code != 0 and "upgrade it first" in said, said)
-    two.stop().start()
-    lib.wait_for(lambda: one.command("config", "set", "delete_delay", "1d")[0] == 0, 60, 0.3)
-    image = one.upload(1)
-    one.must("image", "delete", image[0])
-    backup = one.backup("with-deleted")
-    machines.await_voters(one, two)
-    results.equal("0.3.0 does not start on a store with a deleted image", two.stop().start(old).process.wait(30), 76)
-    shown = subprocess.run([os.path.join(old, "tessera"), "backup", "show", backup], capture_output=True, text=True, check=False)
-    results.check("nor does it read such a backup", shown.returncode != 0 and "newer" in shown.stdout + shown.stderr, shown.stderr)
-    two.start().ready()
-    lib.wait_for(lambda: two.command("image", "undelete", image[0])[0] == 0, 60, 0.3)
-    machines.await_voters(one, two)
-    results.check("it starts again when there is none", two.stop().start(old).serves(image))
-
-
 if __name__ == "__main__":
-    stories = [kept_like_others, after_a_restore, after_the_loss_of_all_hosts, clock_set_ahead, *([older_release] if os.environ.get("LONG") else [])]
+    stories = [kept_like_others, after_a_restore, after_the_loss_of_all_hosts, clock_set_ahead]
     raise SystemExit(lib.run_test("undelete", clients, hosts=2) | machines.run("undelete hosts", *stories))

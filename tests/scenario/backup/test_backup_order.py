@@ -1,5 +1,5 @@
-"""The backup that was made last is restored and kept, also after the hosts were reverted to snapshots, and beside the backups of release
-0.5.0 (with LONG=1). A bad sector is mended by the next backup. The restores are typed from docs/restore.md."""
+"""The backup that was made last is restored and kept, also after the hosts were reverted to snapshots.
+A bad sector is mended by the next backup. The restores are typed from docs/restore.md."""
 import json
 import os
 import pathlib
@@ -7,18 +7,18 @@ import shutil
 import subprocess
 
 import lib
-from lib import machines, manual, releases, remedy
+from lib import machines, manual, remedy
 
 
-def back_up(host, folder, *words, programs=lib.BIN):
+def back_up(host, folder, *words):
     """What `backup create` says of the new backup."""
-    done = subprocess.run([os.path.join(programs, "tessera"), "--socket", host.socket, "backup", "create", folder, "--data", "--init", *words, "-o", "json"],
+    done = subprocess.run([os.path.join(lib.BIN, "tessera"), "--socket", host.socket, "backup", "create", folder, "--data", "--init", *words, "-o", "json"],
                           stdout=subprocess.PIPE, text=True, timeout=120, check=True)
     return json.loads(done.stdout)
 
 
-def listed(folder, programs=lib.BIN):
-    done = subprocess.run([os.path.join(programs, "tessera"), "backup", "show", folder, "-o", "json"], stdout=subprocess.PIPE, text=True, timeout=120, check=True)
+def listed(folder):
+    done = subprocess.run([os.path.join(lib.BIN, "tessera"), "backup", "show", folder, "-o", "json"], stdout=subprocess.PIPE, text=True, timeout=120, check=True)
     return [str(folder / backup["file"]) for backup in json.loads(done.stdout)["backups"]]
 
 
@@ -28,18 +28,18 @@ def empty(host):
     return host
 
 
-def back_up_and_revert(host, folder, programs=lib.BIN):
+def back_up_and_revert(host, folder):
     """Returns a backup whose index is far ahead of the host's."""
     snapshot = shutil.copytree(host.stop().data, host.dir / "snapshot")
-    host.start(programs).ready()
+    host.start().ready()
     for number in range(40):
         host.create(f"lost{number}")
     for image in host.call("GET", "/v2/images?status=queued&limit=100").json()["images"]:
         host.call("DELETE", f"/v2/images/{image['id']}")
-    ahead = back_up(host, folder, programs=programs)["file"]
+    ahead = back_up(host, folder)["file"]
     shutil.rmtree(host.kill().data)
     snapshot.rename(host.data)
-    host.start(programs).ready()
+    host.start().ready()
     return ahead
 
 
@@ -103,30 +103,5 @@ def bad_sector(site, results):
     results.check("a restore still tries a file that was unreadable", host.serves(image))
 
 
-def previous_release(site, results):
-    old = releases.release("0.5.0")
-    host, = site.cluster(1, old)
-    folder = pathlib.Path(site.dir, "backups")
-    images = [host.upload(1)]
-    back_up(host, folder, programs=old)
-    ahead = back_up_and_revert(host, folder, old)
-    images.append(host.upload(2))
-    last = back_up(host, folder, programs=old)["file"]
-    host.stop().start().ready()
-    host.must("backup", "prune", folder, "--keep", "1")
-    results.equal("after a revert, both ends of its backups are kept", listed(folder), [last, ahead])
-    spare = site.machine().start()
-    results.equal("and a restore asks", spare.command("restore", folder)[0], 2)
-    made = back_up(host, folder, "--keep", "1")
-    results.equal("a new backup copies nothing again", made["read_bytes"], 0)
-    results.equal("and replaces both, also for that release", listed(folder, old), [made["file"]])
-
-    spare.kill().start(old)
-    subprocess.run([os.path.join(old, "tessera"), "--socket", spare.socket, "restore", folder], stdout=subprocess.DEVNULL, timeout=120, check=True)
-    results.check("that release restores it", all(map(spare.serves, images)))
-    later = back_up(spare, folder, programs=old)
-    results.equal("and continues in the directory", (later["read_bytes"], listed(folder)), (0, [later["file"], made["file"]]))
-
-
 if __name__ == "__main__":
-    raise SystemExit(machines.run("backup_order", reverted_host, two_branches, bad_sector, *([previous_release] if lib.LONG else [])))
+    raise SystemExit(machines.run("backup_order", reverted_host, two_branches, bad_sector))

@@ -1,13 +1,11 @@
-"""The crontab line of the manual runs on hosts that are cut off, removed, or of an older release. No current backup is lost for it.
+"""The crontab line of the manual runs on hosts that are cut off or removed. No current backup is lost for it.
 Reads are local here, so a backup must ask for a majority by itself."""
-import hashlib
 import http.server
 import json
 import os
 import pathlib
 import signal
 import socketserver
-import struct
 import threading
 
 import lib
@@ -63,35 +61,21 @@ def removed(cluster, results, folder):
         remedy.of(cluster, "host3", "HOST_REMOVED")
 
 
-def of_older_release(backup):
-    """The same backup with a head that does not say whether it is stale."""
-    size, = struct.unpack_from("<I", backup, 12)
-    head = json.dumps({key: value for key, value in json.loads(backup[16:16 + size]).items() if key != "stale"}).encode()
-    body = backup[:12] + struct.pack("<I", len(head)) + head + backup[16 + size:-32]
-    return body + hashlib.sha256(body).digest()
-
-
-def older_host(cluster, results, folder):
-    """It says in headers what its backup does not say. A reply may also be complete and still damaged."""
+def damaged_reply(cluster, results, folder):
+    """A reply may be complete and still damaged."""
     current = names(folder)
-    backup, reply = of_older_release((folder / min(current)).read_bytes()), {}
+    backup = bytearray((folder / min(current)).read_bytes())
+    backup[-99] ^= 1
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):  # pylint: disable=invalid-name
-            self.wfile.write(b"HTTP/1.1 200 OK\r\n%bContent-Length: %d\r\n\r\n%b" % (reply["headers"], len(reply["body"]), reply["body"]))
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(backup), backup))
 
-    path = os.path.join(cluster.dir, "older.sock")
+    path = os.path.join(cluster.dir, "damaging.sock")
     with socketserver.UnixStreamServer(path, Handler) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
-
-        def create(headers, body):
-            reply.update(headers=headers, body=body)
-            code = remedy.tessera("backup", "create", str(folder), "--keep", "1", socket=path).returncode
-            return code, current <= names(folder), [("stale" in name, shown(folder / name).get("stale")) for name in names(folder) - current]
-
-        results.equal("an older host that was removed", create(b"X-Tessera-Stale: 1\r\nX-Tessera-Removed: true\r\n", backup), (4, True, []))
-        results.equal("a reply with one wrong byte", create(b"", backup[:-99] + bytes([backup[-99] ^ 1]) + backup[-98:]), (1, True, []))
-        results.equal("an older host without a majority", create(b"X-Tessera-Stale: 1\r\n", backup), (0, True, [(True, True)]))
+        results.equal("a reply with one wrong byte fails", remedy.tessera("backup", "create", str(folder), "--keep", "1", socket=path).returncode, 1)
+        results.equal("and changes no file", names(folder), current)
         server.shutdown()
 
 
@@ -103,7 +87,7 @@ def run(cluster, results):
     results.check("a current backup is made", cluster.tessera("host2", "backup", "create", str(folder)))
     without_majority(cluster, results, folder)
     removed(cluster, results, folder)
-    older_host(cluster, results, folder)
+    damaged_reply(cluster, results, folder)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 """docs/recovery.md: hosts that have a quorum of their own after `tesserad --recover` on another one. They rejoin if that loses no user's
-change, and never follow a clone. LONG=1 adds a witness, five hosts, a change that is pending, and 0.8.0 on either side.
+change, and never follow a clone. LONG=1 adds a witness, five hosts, and a change that is pending.
 
 usage: tests/scenario/run recover_majority -- [STORY...]"""
 import concurrent.futures
@@ -10,7 +10,6 @@ import time
 
 import lib
 from lib import machines, remedy
-from lib.releases import release
 from lib.snapshots import clone_of
 
 SLOW_ELECTIONS = {"election_ms": "3s", "suspect_ms": "8s", "down_ms": "12s"}
@@ -33,12 +32,12 @@ def idle_cluster(site, count, **settings):
     return hosts
 
 
-def recovered_and_cut_off(site, count=3, programs=lib.BIN, **settings):
+def recovered_and_cut_off(site, count=3, **settings):
     """(the other hosts, which are off; the recovered one, which is paused; an image that only it has; its advice)"""
     *others, last = hosts = idle_cluster(site, count, **settings)
     for host in hosts:
         host.kill()
-    last.recover().start(programs).ready()
+    last.recover().start().ready()
     image, advice = last.upload(2), remedy.of(site, last.name, "NEW_GENERATION")
     lib.pause(last.process.pid)
     return others, last, image, advice
@@ -52,8 +51,7 @@ def start_together(*hosts):
 
 def return_together(site, results, **layout):
     others, last, image, advice = recovered_and_cut_off(site, **layout)
-    if "programs" not in layout:
-        results.check("the advice says what to do first", advice.startswith("First make sure") and "one at a time" in advice, advice)
+    results.check("the advice says what to do first", advice.startswith("First make sure") and "one at a time" in advice, advice)
     start_together(*others)
     last.process.send_signal(signal.SIGCONT)
     results.check("hosts that have only elected a leader rejoin", rejoined(*others, last), str(others[0].warnings()))
@@ -217,23 +215,10 @@ def follower_has_just_lost_its_leader(site, results):
     partner_has_just_died(site, results, survivor_leads=False)
 
 
-def older_host_was_recovered(site, results):
-    return_together(site, results, programs=release("0.8.0"))
-
-
-def older_host_returns(site, results):
-    (one, two), last, _, _ = recovered_and_cut_off(site)
-    two.start(release("0.8.0"))
-    start_together(one)
-    last.process.send_signal(signal.SIGCONT)
-    results.check("a host does not take the quorum from one that cannot follow", stay(one, because="older version") and two.ready(), str(one.warnings()))
-    results.check("both rejoin after its upgrade", rejoined(one, two.stop().start(), last), str(two.warnings()))
-
-
 SHORT = (return_together, changed_meanwhile, drill_on_a_clone)
 LONG = (pending_change, only_cut_off, drill_beside_two_hosts, clone_calls_late, clone_calls_one_of_two_late, recovered_with_a_late_clock,
         four_of_five_return, host_and_witness_return, three_of_five_meet_another_host, leader_has_just_lost_its_quorum,
-        follower_has_just_lost_its_leader, older_host_was_recovered, older_host_returns)
+        follower_has_just_lost_its_leader)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

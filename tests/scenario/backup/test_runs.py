@@ -4,7 +4,7 @@ import socket
 import subprocess
 
 import lib
-from lib import blame, machines, releases, remedy
+from lib import blame, machines, remedy
 
 SUBJECT = '/srv/"back\\ups'
 
@@ -93,16 +93,5 @@ def over_the_network(site, results):
     results.check("a machine that is no host is remembered by its own name", f"(on {socket.gethostname()})" in host.warnings().get("RUN_FAILED", ""), failed.stderr)
 
 
-def beside_an_older_host(site, results):
-    one, two, old = site.cluster(3, releases.release("0.9.0"))
-    for host in (one, two):
-        lib.wait_for(host.stop().start().ready, 60)
-    one.settle()
-    results.equal("two new hosts report", [report(two, "failed", error="full", every_ms=3600_000), report(one, "good")], [204, 204])
-    results.check("the older host warns, too", lib.wait_until(lambda: "full (on host2)" in old.warnings().get("RUN_FAILED", ""), 30))
-    results.equal("it takes a report itself", [report(old, "good", machine="host2"), report(one, "good")], [204, 204])
-    results.check("a failure that it has ended does not come back", "RUN_FAILED" not in one.warnings())
-
-
 if __name__ == "__main__":
-    raise SystemExit(machines.run("runs", reports, backups, same_path_on_two_hosts, over_the_network, beside_an_older_host))
+    raise SystemExit(machines.run("runs", reports, backups, same_path_on_two_hosts, over_the_network))

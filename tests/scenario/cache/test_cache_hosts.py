@@ -4,9 +4,8 @@ import signal
 
 import lib
 from lib import caches, pki
-from lib.cache_steps import started_with, upload
+from lib.cache_steps import upload
 from lib.data_files import recover
-from lib.releases import RELEASES, release
 
 LONG_ONLY = True
 BODY = lib.Noise(2, 48 * lib.MIB)  # more than the sockets on its way hold
@@ -106,11 +105,6 @@ def test(cluster, results):
         abandoned(cluster, results, cache)
         for part in (frozen, removed, rotation, own_certificates, recovered):
             part(cluster, results, cache, image)
-        cache.stop()
-        code, said = started_with(cluster, f"data_dir = {cache.data_dir}", release("0.2.0"))
-        results.check(f"{RELEASES['0.2.0']} refuses the data_dir as that of a newer version", code == 76, said)
-        cache.start()
-        results.check("and leaves it usable", lib.wait_until(lambda: cache.status()["ready"], 30))
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """A snapshot through a cache while several of its pieces are unanswered: hosts die, the client leaves, and one piece is refused.
 
-The hosts' syncs are slow, so that pieces stay unanswered for long enough. With LONG=1, the hosts of 1.0.0 do the same."""
+The hosts' syncs are slow, so that pieces stay unanswered for long enough."""
 import concurrent.futures
 import hashlib
 import os
@@ -10,7 +10,6 @@ import unittest.mock
 
 import lib
 from lib import bent, caches
-from lib.releases import release
 
 PIECE_MIB = 16
 DATA = bytes(lib.Body(1, lib.MIB))
@@ -133,8 +132,8 @@ def crowd(results, cache):
     results.check("more snapshots than the budget has shares all end well", all(snapshot.ends_well() for snapshot in snapshots))
 
 
-def test(cluster, results, programs=lib.BIN):
-    with unittest.mock.patch.dict(os.environ, LD_PRELOAD=bent.preloaded(cluster.dir), TESSERA_BIN=programs):
+def test(cluster, results):
+    with unittest.mock.patch.dict(os.environ, LD_PRELOAD=bent.preloaded(cluster.dir)):
         cluster.stop(*cluster.names())
         cluster.start(*cluster.names())
         cluster.await_ready()
@@ -147,11 +146,5 @@ def test(cluster, results, programs=lib.BIN):
             crowd(results, cache)
 
 
-def with_older_hosts():
-    older = release("1.0.0")
-    with unittest.mock.patch.dict(os.environ, TESSERA_BIN=older):
-        return lib.run_test("with hosts of 1.0.0", lambda cluster, results: test(cluster, results, older))
-
-
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("cache_pieces", test) | (with_older_hosts() if lib.LONG else 0))
+    raise SystemExit(lib.run_test("cache_pieces", test))

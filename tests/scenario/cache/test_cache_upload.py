@@ -1,6 +1,4 @@
-"""An upload through a cache survives the death of a host, and gets the replies that a host would give.
-
-With LONG=1, it also runs in a cluster that still has a host of 0.3.0."""
+"""An upload through a cache survives the death of a host, and gets the replies that a host would give."""
 import concurrent.futures
 import contextlib
 import datetime
@@ -16,7 +14,6 @@ import time
 
 import lib
 from lib import caches
-from lib.releases import release
 
 PIECE = 16 * lib.MIB
 DATA = bytes(lib.Body(1, lib.MIB))
@@ -281,27 +278,6 @@ def killed(cluster, results, cache):
         results.check("and the cache keeps no note of any upload", lib.wait_until(lambda: json.loads(notes.read_text()) == {}, 30))
 
 
-def mixed(cluster, results):
-    os.environ["TESSERA_BIN"] = lib.BIN
-    for name in ("host1", "host2"):
-        cluster.stop(name)
-        cluster.start(name)
-        cluster.await_ready()
-    with caches.Cache(cluster, "hv1") as cache, cache.client() as client, lib.Client(cluster, "host1") as direct:
-        def body():
-            yield from blocks(1)
-            seen.append(lib.wait_until(lambda: direct.show(image).json()["status"] == "saving", 30))
-            yield from blocks(1, 1)
-
-        def refused(name):
-            with lib.Client(cluster, name) as host:
-                return b"older version" in host.call("POST", f"/v1/images/{new_image(host)}/stream", headers={"X-Tessera-Grant": "0" * 64}).data
-
-        results.check("with an older host, no host begins a stream", lib.wait_until(lambda: refused("host1") and refused("host2"), 30, 0.5))
-        image, seen = new_image(direct), []
-        results.check("and the cache passes the request on", client.upload(image, body()).status == 204 and seen[0] and holds(direct, image, 2))
-
-
 def test(cluster, results):
     with caches.Cache(cluster, "hv1") as cache:
         with lib.Client(cluster, "host1") as direct:
@@ -320,10 +296,5 @@ def test(cluster, results):
         killed(cluster, results, cache)
 
 
-def during_an_upgrade():
-    os.environ["TESSERA_BIN"] = release("0.3.0")
-    return lib.run_test("beside an older host", mixed)
-
-
 if __name__ == "__main__":
-    raise SystemExit(lib.run_test("test_cache_upload", test) | (during_an_upgrade() if lib.LONG else 0))
+    raise SystemExit(lib.run_test("test_cache_upload", test))

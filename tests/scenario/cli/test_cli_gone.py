@@ -1,5 +1,5 @@
 """What a command waits for goes away meanwhile: the host that it drains is removed or renamed, an image that it verifies is deleted. The
-command says so, or goes on. It also says when it waits for the upgrade of a host, or cannot count on all hosts. The host is played, so that
+command says so, or goes on. It also says when it cannot count on all hosts. The host is played, so that
 this happens between two of its answers."""
 import contextlib
 import http.server
@@ -97,24 +97,12 @@ def verifies(results):
         results.equal("the others are verified", out, f"{read} images with {read} replicas verified: all are intact\n")
 
 
-def upgrades(results):
-    """host3 runs the first release."""
-    held = {**DRAIN, "waits_for_upgrade": ["host3"]}
-    played = {"/v1/hosts/host1/drain": [(200, held), (200, held), (200, {**held, "may_stop": True})], "/v1/jobs": [(200, {"jobs": []})]}
-    code, out, err = run({**played, "/v1/hosts": [hosts("host1")]}, "drain", "host1")
-    results.check("a drain names the host that must be upgraded", code == 0 and "cannot end until these hosts are upgraded: host3\n" in out, out + err)
-    plan = {"state": "none", "copies": 0, "version": "a", "hosts": [], "waits_for_upgrade": ["host3"]}
-    refusal = (409, {"error": {"message": "host host3 runs an older version"}})
-    code, out, err = run({"/v1/rebalance": [(200, plan), refusal]}, "rebalance")
-    results.check("a rebalance that nothing could follow is refused", code == 3 and "host3 runs an older version" in err and not out, out + err)
-    code, out, err = run({"/v1/rebalance": [(200, plan)]}, "rebalance", "--dry-run")
-    results.check("and its plan says why", code == 0 and "until these hosts are upgraded: host3\n" in out, out + err)
-
+def scrubs(results):
     def host(name, state="up", role="image", **report):
         return {"name": name, "state": state, "roles": [role], "report": {"applied": 7, **report}}
 
-    all_hosts = [host("host1", scrub={}), host("host2", "down"), host("host3"), host("host4", role="witness")]
-    for some, first in ((all_hosts[::3], "A scrub has started on all hosts"), (all_hosts, "host host2 is not up, and begins when it is back\nhost host3 runs an older version")):
+    all_hosts = [host("host1", scrub={}), host("host2", "down"), host("host3", scrub={}), host("host4", role="witness")]
+    for some, first in ((all_hosts[::3], "A scrub has started on all hosts"), (all_hosts, "host host2 is not up, and begins when it is back\n")):
         code, out, err = run({"/v1/scrub": [(200, {})], "/v1/hosts": [(200, {"hosts": some})]}, "scrub", "start")
         results.check(f"who checks the data of {len(some)} hosts", code == 0 and out.startswith(first), out + err)
 
@@ -131,7 +119,7 @@ def old_answers(results):
 def body(results):
     old_answers(results)
     drains(results)
-    upgrades(results)
+    scrubs(results)
     verifies(results)
 
 

@@ -110,11 +110,11 @@ def body(cluster, results):
 class Service(http.server.ThreadingHTTPServer):
     """Keeps what it gets in memory. Does in turn what `trouble` says to pieces: a status, or "damage". It accepts `logins_max`
     logins, answers to pieces `slow` seconds late, and at the place `holds` ("begin", "check") it waits for the end of the test. It
-    refuses the upload with `refusal` and 413. It takes `rate` bytes of a piece a second. The file `touches` changes while it comes in one request. Without `sparse` it is of an older version, which wants all bytes of a piece."""
+    refuses the upload with `refusal` and 413. It takes `rate` bytes of a piece a second. The file `touches` changes while it comes in one request."""
 
     daemon_threads = True
 
-    def __init__(self, pieces=True, trouble=(), logins_max=9, slow=0, holds="", refusal=None, sparse=True, touches=None, rate=0):
+    def __init__(self, pieces=True, trouble=(), logins_max=9, slow=0, holds="", refusal=None, touches=None, rate=0):
         super().__init__(("127.0.0.1", 0), Handler)
         self.rate, self.tries = rate, 0
         if rate:  # what waits, waits in the client's system
@@ -123,7 +123,7 @@ class Service(http.server.ThreadingHTTPServer):
         self.lock = threading.Lock()
         self.logins, self.looks, self.data, self.whole, self.state, self.size = 0, 0, {}, None, "uploading", 0
         self.expired, self.touches = None, touches
-        self.logins_max, self.slow, self.holds, self.refusal, self.sparse, self.received = logins_max, slow, holds, refusal, sparse, 0
+        self.logins_max, self.slow, self.holds, self.refusal, self.received = logins_max, slow, holds, refusal, 0
         self.over, self.deleted = threading.Event(), threading.Event()
         self.url = f"http://127.0.0.1:{self.server_port}"
 
@@ -211,7 +211,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         """The piece with its zeros, or None if the body does not fit."""
         s = self.server
         size, parts = min(PIECE, s.size - number * PIECE), self.headers["X-Tessera-Data"]
-        if parts is None or not s.sparse:
+        if parts is None:
             return content if len(content) == size else None
         piece, at = bytearray(size), 0
         for part in parts.split(",") if parts != "none" else ():
@@ -274,12 +274,11 @@ def with_holes(results, folder):
         f.truncate(9 * PIECE + rest)
     with open(path, "rb") as f:
         data = f.read()
-    for what, sparse, most in (("a file with holes", True, 5 * lib.MIB), ("a file with holes, and hosts of an older version", False, 2 * len(data))):
-        with served(sparse=sparse) as service:
-            code, _, err = ended(command(login(service), path))
-            got = b"".join(service.data[n] for n in sorted(service.data))
-            results.check(f"{what}: all bytes came", code == 0 and got == data, f"{code} {err[-300:]} {len(got)} of {len(data)}")
-            results.check(f"{what}: nothing was sent for nothing", service.received < most, str(service.received))
+    with served() as service:
+        code, _, err = ended(command(login(service), path))
+        got = b"".join(service.data[n] for n in sorted(service.data))
+        results.check("a file with holes: all bytes came", code == 0 and got == data, f"{code} {err[-300:]} {len(got)} of {len(data)}")
+        results.check("and its holes were not sent", service.received < 5 * lib.MIB, str(service.received))
 
 
 def refused(results, path):
@@ -287,8 +286,6 @@ def refused(results, path):
     for what, refusal, advice in (
             ("no room", {"error": {"message": "Played: beyond each limit of the disks.", "reason": "no_room"}}, "Make room"),
             ("a limit", {"error": {"message": "Played.", "reason": "limit"}}, "higher limit"),
-            ("no room on an older host", {"error": {"message": "There is no room."}}, "Make room"),
-            ("a limit on an older host", {"error": {"message": "Its limit image_size_total is 10."}}, "higher limit"),
             ("a proxy", "too large", "proxy")):
         with served(refusal=refusal) as service:
             code, _, err = ended(command(login(service), path))

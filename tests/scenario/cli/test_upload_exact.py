@@ -37,13 +37,13 @@ def second_runs(site, results):
     site.has("the copy", run, path)
 
 
-def two_jobs(site, results, old):
+def two_jobs(site, results):
     """The second job runs from start to end while the first one waits, before its first piece or before its seal."""
     for method, end in (("PUT", "/pieces"), ("POST", "/seal")):
-        name, a, b, runs = f"jobs-{method}-{old}", site.file(), site.file(), []
+        name, a, b, runs = f"jobs-{method}", site.file(), site.file(), []
         poke(b, PIECE + 1)
-        runs.append(site.upload(name, a, once(method, end, lambda *_, n=name, f=b, r=runs: r.append(site.upload(n, f, old=old))), old))
-        what = f"two jobs{' on an older host' * old}, the first waits before {method} {end}"
+        runs.append(site.upload(name, a, once(method, end, lambda *_, n=name, f=b, r=runs: r.append(site.upload(n, f)))))
+        what = f"two jobs, the first waits before {method} {end}"
         site.has(f"{what}: the second", runs[0], b)
         site.has(f"{what}: the first", runs[1], a)
         results.equal(f"{what}: the first sends each piece once", runs[1].sent, [0, 1])
@@ -52,12 +52,10 @@ def two_jobs(site, results, old):
 def replaced_piece(site, results):
     path, other = site.file(), site.file()
     poke(other, PIECE + 1)
-    for old in (False, True):
-        name = f"replaced-{old}"
-        run = site.upload(name, path, once("POST", "/seal", lambda url, _: site.put(url.split("/")[3], other, 1)), old)
-        site.has(f"a piece is replaced just before the seal{' on an older host' * old}", run, path)
-        results.check("the user hears of the other client", "another client wrote to it" in run.said)
-    active = site.call("GET", "/v2/images?name=replaced-False&status=active")[1]["images"]
+    run = site.upload("replaced", path, once("POST", "/seal", lambda url, _: site.put(url.split("/")[3], other, 1)))
+    site.has("a piece is replaced just before the seal", run, path)
+    results.check("the user hears of the other client", "another client wrote to it" in run.said)
+    active = site.call("GET", "/v2/images?name=replaced&status=active")[1]["images"]
     results.equal("the replaced piece got into no active image", [image["checksum"] for image in active], [md5_of(path)])
 
     def finish_otherwise(url, _):
@@ -114,8 +112,7 @@ def body(cluster, results):
     with tempfile.TemporaryDirectory() as folder:
         site = Site(cluster, results, folder)
         second_runs(site, results)
-        for old in (False, True):
-            two_jobs(site, results, old)
+        two_jobs(site, results)
         replaced_piece(site, results)
         changing_files(site, results)
         one_request(site)

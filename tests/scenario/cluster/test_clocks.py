@@ -10,14 +10,13 @@ import subprocess
 import time
 
 import lib
-from lib import machines, releases, remedy
+from lib import machines, remedy
 from lib.bent import DAY_S, preloaded
 from lib.served_certificates import content
 
 IN_1970, IN_2040 = DAY_S - int(time.time()), calendar.timegm((2040, 1, 1, 0, 0, 0)) - int(time.time())
 TOKENS, PASSWORD = "/identity/v3/auth/tokens", "a password for a test"
 RESTARTS = 2
-HOUSEKEEPING_S = 70  # the leader does it once a minute
 
 
 def set_clock(host, seconds):
@@ -25,16 +24,16 @@ def set_clock(host, seconds):
     (host.dir / "bent-clock.new").replace(host.dir / "bent-clock")
 
 
-def start(*hosts, programs=lib.BIN):
+def start(*hosts):
     for host in hosts:
         with contextlib.chdir(host.dir):
-            host.start(programs, LD_PRELOAD=str(pathlib.Path(host.site.dir, "bent.so")))
+            host.start(LD_PRELOAD=str(pathlib.Path(host.site.dir, "bent.so")))
 
 
-def cluster(site, count, programs=lib.BIN):
+def cluster(site, count):
     preloaded(site.dir)
     first, *others = hosts = [site.machine(api_listen_plain=f"127.0.0.1:{site.base + 10 + n}") for n in range(count)]
-    start(*hosts, programs=programs)
+    start(*hosts)
     (first.dir / "password").write_text(PASSWORD, encoding="utf-8")
     first.must("cluster", "init", "--admin-password-file", first.dir / "password")
     for host in others:
@@ -195,53 +194,5 @@ def single_host_in_1970(site, results):
                       f"tessera-{made_at.replace('-', '').replace(':', '')}.backup")
 
 
-def deleted_in_1970(site, results):
-    """0.5.0 dates such a deletion at the image's last change, which looks like a true date."""
-    one, = cluster(site, 1, releases.release("0.5.0"))
-    image = one.upload(1)[0]
-    one.stop()
-    set_clock(one, IN_1970)
-    start(one, programs=releases.release("0.5.0"))
-    lib.wait_for(lambda: days_off(one) < 0, 30)
-    one.must("image", "delete", image)
-    lib.wait_for(lambda: b"image.deleted" in one.call("GET", "/v1/events").data, 30)
-    one.stop()
-    set_clock(one, 5 * DAY_S)
-    start(one)
-    results.check("after the upgrade it gets its whole week", lib.wait_until(lambda: one.ready() and days_until_purge(one) == [12], 30),
-                  str(days_until_purge(one)))
-
-
-def closed_keys(site, results):
-    """A 0.5.0 host knows no closed keys. If the leader lowered the date of a password, that host would accept revoked tokens again."""
-    old = releases.release("0.5.0")
-    one, two = cluster(site, 2, old)
-    for host in (one, two):
-        set_clock(host, IN_2040)
-    lib.wait_for(lambda: days_off(one) == days_off(two) > 1000, 30)
-    revoked = login(one)
-    user = ask(one, "GET", TOKENS, X_Auth_Token=revoked, X_Subject_Token=revoked).json()["token"]["user"]["id"]
-    ask(one, "PATCH", f"/identity/v3/users/{user}", {"user": {"password": PASSWORD}}, X_Auth_Token=revoked)
-    results.equal("a change of password in 2040 revokes a token of that year", status_with(one, revoked), 401)
-    for host in (one, two):
-        host.kill()
-        set_clock(host, 0)
-    start(one)
-    start(two, programs=old)
-    lib.wait_for(lambda: one.status().get("leader") == one.name or one.command("leader", "transfer", one.name)[0] == 0, 60, 0.3)
-    machines.await_voters(one, two)
-    results.equal("the user can log in at the upgraded host", status_with(one, login(one)), 200)
-    time.sleep(HOUSEKEEPING_S)
-    results.equal("both releases refuse the revoked token", [status_with(host, revoked) for host in (one, two)], [401, 401])
-    start(two.stop())
-    machines.await_voters(one, two)
-    before = login(one)
-    results.check("when both are upgraded, the date is lowered, which ends the tokens that carried it",
-                  lib.wait_until(lambda: status_with(one, before) == 401, 2 * HOUSEKEEPING_S, 1))
-    results.equal("the revoked token stays refused", [status_with(host, revoked) for host in (one, two)], [401, 401])
-    results.equal("a new login works at both hosts", [status_with(host, login(one)) for host in (one, two)], [200, 200])
-
-
 if __name__ == "__main__":
-    raise SystemExit(machines.run("clocks", dead_battery, single_host_in_2040, single_host_in_1970,
-                                  *([deleted_in_1970, closed_keys] if lib.LONG else [])))
+    raise SystemExit(machines.run("clocks", dead_battery, single_host_in_2040, single_host_in_1970))

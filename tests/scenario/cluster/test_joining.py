@@ -21,7 +21,7 @@ def token_of(cluster, name):
 
 
 def without_others(token):
-    """As an older version made it: it names one host."""
+    """It names only the host that has made it."""
     parts = json.loads(base64.urlsafe_b64decode(token + "=" * (-len(token) % 4)))
     del parts["others"]
     return base64.urlsafe_b64encode(json.dumps(parts).encode()).decode().rstrip("=")
@@ -31,7 +31,7 @@ def maker_down(cluster, results):
     maker = next(n for n in cluster.names() if n not in ("host1", cluster.leader()))
     tokens, host = [token_of(cluster, maker) for _ in range(3)], Extra(cluster, 4).start()
     try:
-        results.equal("a token of an older version works", host.tessera("cluster", "join", without_others(tokens[0]))[0], 0)
+        results.equal("a token that names one host works", host.tessera("cluster", "join", without_others(tokens[0]))[0], 0)
         host.kill()
         cluster.stop(maker)
         host = Extra(cluster, 5).start()

@@ -24,7 +24,7 @@ import time
 import lib
 from lib import blame, debian, loop_disk, netlab, remedy, small_disks, vip_transfers
 from lib.outage_events import EVENTS, blink, event_row, haproxy_before_survivor
-from lib.outage_half_broken import (address_changed, check_is_demoted, check_is_skipped, check_stop_is_refused, downgrade_while_skipped, firewall,
+from lib.outage_half_broken import (address_changed, check_is_demoted, check_is_skipped, check_stop_is_refused, firewall,
                                     haproxy_consensus_port, haproxy_data_port, keystone_is_down, keystone_route_lost, good_host_maintained,
                                     own_api_port_both_ways, own_ports_both_ways, reboot_into_firewall, strict_copies, virtual_ip_dropped)
 from lib.outage_lab import (COLUMNS, Lab, check_nothing_fails, check_promised, check_status, check_transfers, crash, download, hang, login, longest_waits, put, reads,
@@ -489,11 +489,6 @@ def unheard_follower(lab, results):
     deaf_beside_a_leader(lab, results, "host2", consensus_port_out)
 
 
-def unheard_older_follower(lab, results):
-    """The holder runs 0.7.0, whose reports do not say why it leaves heartbeats unanswered."""
-    unheard_follower(lab, results)
-
-
 def deaf_witness(lab, results):
     lab.victim = "host3"
     deaf_beside_a_leader(lab, results, "host1", consensus_port_in)
@@ -583,12 +578,12 @@ ROWS = [*itertools.product(LAYOUTS, (fault.__name__ for fault in FAULTS), ("hold
         ("two", "crash_after_config_set", "holder"), ("three", "outdated_password", "other"), ("three", "disabled_trustor", "holder"),
         ("witness", "data_port_both_ways", "other"), ("two", "api_ports_both_ways", "holder"), ("three", "keystone_is_down", "holder"),
         ("two", "own_api_port_both_ways", "holder"), ("two", "own_api_port_both_ways", "other"), ("hook", "own_ports_both_ways", "holder"),
-        ("witness", "downgrade_while_skipped", "other"), *itertools.product(("two", "witness"), ["good_host_maintained"], ["other"]),
+        *itertools.product(("two", "witness"), ["good_host_maintained"], ["other"]),
         *itertools.product(("witness", "three"), ("haproxy_data_port", "haproxy_consensus_port"), ["other"]),
         *itertools.product(("two", "witness", "three"), ["virtual_ip_dropped"], ["holder"]),
         *((layout, story.__name__, "holder") for story, layouts in PROBE_STORIES.items() for layout in layouts),
         ("witness", "strict_copies", "other"),
-        ("three", "unheard_follower", "holder"), ("three", "unheard_older_follower", "holder"), ("witness", "deaf_witness", "other"),
+        ("three", "unheard_follower", "holder"), ("witness", "deaf_witness", "other"),
         ("two", "idle_failed_only_disk", "other"), ("two", "idle_failed_image_disk", "other"), ("two", "idle_hung_only_disk", "other")]
 USUAL_ROWS = [("two", "crash", "holder"), ("witness", "cut_from_clients", "holder"), ("witness", "leader_crashes", "other")]
 
@@ -602,8 +597,8 @@ def run_row(lab, results):
     results.check("host1 is the holder", Watch.has(lab.members[0])[0])
     stories = (crash_in_maintenance, witness_dies_too, only_replica, crash_after_config_set, data_port_both_ways, outdated_password, disabled_trustor,
                api_ports_both_ways, keystone_is_down, idle_failed_only_disk, idle_failed_image_disk, idle_hung_only_disk, haproxy_before_survivor,
-               links_keep_blinking, unheard_follower, unheard_older_follower, deaf_witness, own_api_port_both_ways, own_ports_both_ways,
-               downgrade_while_skipped, good_host_maintained, haproxy_data_port, haproxy_consensus_port, virtual_ip_dropped, *PROBE_STORIES,
+               links_keep_blinking, unheard_follower, deaf_witness, own_api_port_both_ways, own_ports_both_ways,
+               good_host_maintained, haproxy_data_port, haproxy_consensus_port, virtual_ip_dropped, *PROBE_STORIES,
                strict_copies)
     case = next(case for case in (*FAULTS, *HIDDEN_FAULTS, *SECOND_FAULTS, *EVENTS, *stories) if case.__name__ == lab.fault)
     if case in FAULTS:

@@ -1,6 +1,5 @@
 """Hosts that go back to a snapshot of their machine, and hosts that have moved when they meet after a takeover (docs/two-hosts.md).
 LONG=1 adds more variants, and those with the last release as one of the hosts."""
-import os
 import shutil
 import signal
 import sys
@@ -8,7 +7,6 @@ import sys
 import lib
 from lib import machines, remedy
 from lib.pairs import in_step, voters
-from lib.releases import release
 from lib.snapshots import boot, cold_rollback, roll_back, snapshot
 
 CUT = {"snapshot_entries": 16, "snapshot_trailing": 2}
@@ -172,36 +170,6 @@ def before_the_witness(site, results):
     heals(results, (good, back, witness), newer)
 
 
-def old_programs():
-    return os.environ.get("TESSERA_OLD_BIN") or release("0.3.0")
-
-
-def older_host_goes_back(site, results, boots=1, uploads=1):
-    good, back, new = cold_rollback(site, second=old_programs())
-    boot(back, boots, old_programs())
-    own = [back.upload(seed) for seed in range(3, 3 + uploads)]
-    good.start()
-    results.check("both hosts show the split", good.warns("GENERATION_SPLIT") and back.warns("GENERATION_SPLIT"), str(good.warnings()))
-    results.check("each keeps its images", good.ready() and good.serves(new) and back.serves(own[0]))
-
-
-def older_host_goes_back_and_gets_ahead(site, results):
-    older_host_goes_back(site, results, 1, 8)
-
-
-def older_host_goes_back_and_boots_twice(site, results):
-    older_host_goes_back(site, results, 2, 8)
-
-
-def older_host_stays(site, results):
-    good, back, new = cold_rollback(site, first=old_programs())
-    boot(back, 2)
-    good.start(old_programs())
-    results.check("both hosts show the split", good.warns("GENERATION_SPLIT") and back.warns("GENERATION_SPLIT"), str(good.warnings()))
-    good.stop().start()
-    heals(results, (good, back), new)
-
-
 def move(host, address):
     host.configure(advertise_address=address, **{f"{kind}_listen": f"{address}:{port}" for kind, port in zip(("api", "peer", "raft"), host.ports)})
     return host
@@ -277,8 +245,7 @@ def both_move(site, results):
 
 SHORT = (unchanged, changed, good_host_runs, survivor_moves, leader_has_moved)
 LONG = (unchanged_after_more_boots, longer_and_cut, while_running, good_host_runs_out_of_reach, nobody_votes, both_go_back,
-        before_the_second_host, before_the_witness, older_host_goes_back, older_host_goes_back_and_gets_ahead,
-        older_host_goes_back_and_boots_twice, older_host_stays, recovered_host_moves, both_move, only_expires_data, leader_is_new)
+        before_the_second_host, before_the_witness, recovered_host_moves, both_move, only_expires_data, leader_is_new)
 
 if __name__ == "__main__":
     named = [story for story in SHORT + LONG if story.__name__ in sys.argv[1:]]

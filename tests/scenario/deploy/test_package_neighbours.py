@@ -38,7 +38,7 @@ def with_dpkg(system, results, old, new, later):
     system.run("dpkg", "-i", *files(system, old, "deb"))
     kept = edit(system)
     system.run("dpkg", "--force-confold", "-i", *files(system, new, "deb"))
-    results.check("dpkg keeps an edited file of 0.8.0 with --force-confold", kept())
+    results.check("dpkg keeps an edited file with --force-confold", kept())
     done = system.run("dpkg", "-i", *files(system, later, "deb"), check=False)
     results.check("and asks nothing at the next upgrade", done.returncode == 0 and "Configuration file" not in done.stdout and kept())
     results.equal("the sample is elsewhere", system.run("cat", "/usr/share/tessera/tesserad.conf").stdout, system.run("tesserad", "--sample-config").stdout)
@@ -50,7 +50,7 @@ def with_rpm(system, results, old, new):
     system.run(*upgrade, *files(system, old, "rpm"))
     kept = edit(system)
     system.run(*upgrade, *files(system, new, "rpm"))
-    results.check("rpm keeps an edited file of 0.8.0", kept() and os.path.exists(system.path(CONF + ".rpmnew")))
+    results.check("rpm keeps an edited file", kept())
 
 
 def needrestart(system, results):
@@ -79,7 +79,7 @@ def main():
     if missing := debian.unavailable("debootstrap"):
         lib.skip_rest(missing)
     with tempfile.TemporaryDirectory() as work, tempfile.TemporaryDirectory() as later, debian.System(debian.own_release()) as base:
-        old = pack(pathlib.Path(release("0.8.0")).parents[2], release("0.8.0"), f"{work}/old")
+        old = pack(pathlib.Path(release()).parents[2], release(), f"{work}/old")
         new = pack(lib.ROOT, lib.BIN, f"{work}/new")
         next_version(new, later)
         base.install("systemd-sysv", "dbus", "iproute2", "netbase", "rpm", "needrestart", "firewalld", *glob.glob(f"{new}/tessera-[cs]*.deb"))

@@ -3,7 +3,7 @@ import json
 import os
 
 import lib
-from lib import bent, machines, releases
+from lib import bent, machines
 
 
 def add_disk(host):
@@ -76,18 +76,5 @@ def stop_and_takeover(site, results):
     results.check("which needs no check either, unless the disk was slow", checks(two) <= two.log().count("index is not closed in time"))
 
 
-def older_release_in_between(site, results):
-    older = releases.release("0.6.0")
-    host, = site.cluster(1, older)
-    add_disk(host)
-    images = [host.upload(1)]
-    for seed, programs in enumerate((lib.BIN, older, lib.BIN), 2):
-        host.stop().start(programs)
-        host.settle()
-        images.append(host.upload(seed))
-    results.equal("the index is checked whenever 0.6.0 has used the disks", checks(host), 2)
-    results.check("and all images are whole", all(map(host.serves, images)))
-
-
 if __name__ == "__main__":
-    raise SystemExit(machines.run("index_check", crash, stop_and_takeover, *[older_release_in_between] * bool(lib.LONG)))
+    raise SystemExit(machines.run("index_check", crash, stop_and_takeover))

@@ -1,5 +1,5 @@
 """A source leaves the hash of a chunk to the host or cache that receives it. Damage still reaches no client, and the source still
-repairs its copy, with LONG=1 also beside version 0.9.0. A restart makes data old, because a host then forgets what it has verified."""
+repairs its copy, with LONG=1 also beside the previous release. A restart makes data old, because a host then forgets what it has verified."""
 import os
 import pathlib
 from unittest import mock
@@ -44,8 +44,8 @@ def main():
     results, builds = lib.Results("old_data"), {"this version": lib.BIN}
     pairs = [("this version", "this version")]
     if os.environ.get("LONG"):  # the gate builds no earlier release
-        builds["0.9.0"] = releases.release("0.9.0")
-        pairs += [("this version", "0.9.0"), ("0.9.0", "this version")]
+        builds[releases.PREVIOUS] = releases.release()
+        pairs += [("this version", releases.PREVIOUS), (releases.PREVIOUS, "this version")]
     with lib.Cluster(hosts=2, settings={"replicas": 2, "chunk_bytes": "256KiB"}) as cluster:
         image, body = replicas.upload(cluster, "host1", 1, 8 * lib.MIB)
         cluster.verb("grow", "--hosts", "3")

@@ -1,7 +1,6 @@
 """Whatever fits is stored and repaired. A seed draws the hosts' room, the setting compress_images, the data and its way in.
 
-One thing happens at a time, and a host that has room has only a tenth to spare. SEED=N repeats a run. With LONG=1 there are fresh seeds and more steps,
-and some clusters have a host of an earlier release."""
+One thing happens at a time, and a host that has room has only a tenth to spare. SEED=N repeats a run. With LONG=1 there are fresh seeds and more steps."""
 import contextlib
 import hashlib
 import http.server
@@ -14,7 +13,7 @@ import subprocess
 import threading
 
 import lib
-from lib import machines, privileges, releases
+from lib import machines, privileges
 from lib.data_files import digest_in
 from lib.upload_routes import BINARY, Vendor
 
@@ -22,7 +21,6 @@ SLOW = True
 MIB, CHUNK, BLOCK = lib.MIB, 256 << 10, 4096
 RESERVE, PIECE = 64 * MIB, 32 * MIB
 SMALL_FILES = 64 << 10  # manifests and claims
-WRITES_AT_ONCE = 16  # of one upload
 SETTINGS = {"chunk_bytes": CHUNK, "election_ms": "2s", "suspect_ms": "4s", "down_ms": "5s", "repair_after_ms": "6s",
             "import_addresses_allowed": "127.0.0.1/32"}
 
@@ -69,17 +67,15 @@ class World:
     def __init__(self, site, results, seed, stack):
         self.results, self.dice, self.seed, self.images = results, random.Random(seed), seed, []
         self.copies, self.packs = self.dice.choice((1, 2, 2)) if lib.LONG else 2, self.dice.random() < 0.5
-        self.release = self.dice.choice((None, "0.6.0", "0.7.0", "0.8.0")) if lib.LONG else None
         self.server = stack.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Vendor))
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
         stack.callback(self.server.shutdown)
         self.hosts = [self.mounted(site, stack) for _ in range(4)]
-        self.new = self.hosts[:3] if self.release else self.hosts
         self.first = self.hosts[0]
         self.first.start().must("cluster", "init")
         self.first.must("config", "set", "compress_images", "yes" if self.packs else "no")
         for host in self.hosts[1:]:
-            host.start(lib.BIN if host in self.new else releases.release(self.release)).join(self.first)
+            host.start().join(self.first)
         self.first.settle()
         self.overfilled, self.last_check, over = {}, "the start", threading.Event()
         watcher = threading.Thread(target=self.watch_reserves, args=(over,))
@@ -98,11 +94,9 @@ class World:
         return host
 
     def watch_reserves(self, over):
-        """An earlier release does not count the writes that are under way, so these may still go into its reserve."""
         while not over.wait(0.2):
             for host in self.hosts:
-                allowed = SMALL_FILES + (0 if host in self.new else WRITES_AT_ONCE * CHUNK)
-                if shutil.disk_usage(blobs(host)).free < RESERVE - allowed and max(room(host) for _ in range(3)) < -allowed:
+                if shutil.disk_usage(blobs(host)).free < RESERVE - SMALL_FILES and max(room(host) for _ in range(3)) < -SMALL_FILES:
                     self.overfilled.setdefault(host.name, f"room {room(host)} after '{self.last_check}', {usage(host)}")
 
     def check(self, what, good, detail=""):
@@ -112,19 +106,14 @@ class World:
     def begin_step(self):
         """Draws the setting, and lets the hosts come to rest. One that the last upload has left behind may still be writing, which would go into
         its reserve if its disk shrank meanwhile. It also has chunks that are about to be collected, and must not lower the next cost."""
-        if self.release != "0.6.0" and self.dice.random() < 0.6:  # it cannot be turned on again beside that release
+        if self.dice.random() < 0.6:
             self.packs = not self.packs
             self.first.must("config", "set", "compress_images", "yes" if self.packs else "no")
         self.first.settle()
 
     def cost(self, host, data):
-        packs, has = self.packs and (host in self.new or self.release != "0.6.0"), host.files()
-        return sum(room_of[packs] for name, room_of in data.room.items() if name not in has)
-
-    def demand(self, host, data):
-        """An earlier release fetches a replica only with room for all missing chunks in full. It does not tell the leader
-        which chunks it has, so it is chosen only with room for those too."""
-        return self.cost(host, data) if host in self.new else CHUNK * len(data.room)
+        has = host.files()
+        return sum(room_of[self.packs] for name, room_of in data.room.items() if name not in has)
 
     def leave(self, rooms):
         """Gives hosts so much room. They must be at rest."""
@@ -138,7 +127,7 @@ class World:
         def knows(host):
             shown = host.hosts()
             return all(shown.get(one.name, {}).get("report", {}).get("total_bytes") == size for one, size in sizes.items())
-        lib.wait_for(lambda: all(knows(host) for host in self.new if host.process.poll() is None), 30, 0.2)
+        lib.wait_for(lambda: all(knows(host) for host in self.hosts if host.process.poll() is None), 30, 0.2)
 
     def enough(self, cost):
         return cost * 1.1 + SMALL_FILES
@@ -221,7 +210,7 @@ def pieces(world, host, image, data):
         return refusal(reply)
     path, said = "/v1/uploads/" + reply.json()["id"], ""
     for number, at in enumerate(range(0, len(data.bytes), PIECE)):
-        said = said or send(world.dice.choice(world.new), path + "/pieces", data.bytes[at:at + PIECE], {"X-Tessera-Piece": str(number)})
+        said = said or send(world.dice.choice(world.hosts), path + "/pieces", data.bytes[at:at + PIECE], {"X-Tessera-Piece": str(number)})
     said = said or refusal(host.call("POST", path + "/seal"))
     if not said:
         lib.wait_for(lambda: host.call("GET", path).json()["state"] in ("complete", "failed"), 100, 0.2)
@@ -256,7 +245,7 @@ def upload(world, way, fits, base):
     data = Data(dice, base, PIECE + 8 * MIB if way is pieces else 0, 4 if way is put else 1)
     roomy = dice.sample(world.hosts, world.copies - (not fits))
     world.leave({host: (world.enough if host in roomy else world.too_little)(world.cost(host, data)) for host in world.hosts})
-    before, receiver = [host.files() for host in world.hosts], dice.choice(world.new)
+    before, receiver = [host.files() for host in world.hosts], dice.choice(world.hosts)
     image = receiver.create(way.__name__)
     said = way(world, receiver, image, data)
     world.images.append(image)
@@ -276,7 +265,7 @@ def upload(world, way, fits, base):
 def prepare(world, twin=False):
     """Stores an image, and gives one of the other hosts room for it: (image, data, the host that will lose it, that other host)."""
     dice, data = world.dice, Data(world.dice)
-    source = dice.choice(world.new[1:])
+    source = dice.choice(world.hosts[1:])
     holders = [source] + dice.sample([host for host in world.hosts if host is not source], world.copies - 1)
     others = [host for host in world.hosts if host not in holders]
     if twin:
@@ -291,7 +280,7 @@ def prepare(world, twin=False):
 
 def repair(world):
     image, data, source, target = prepare(world, twin=world.dice.random() < 0.5)
-    size = size_for(target, world.enough(world.demand(target, data)))  # later, the chunks of its trials come and go
+    size = size_for(target, world.enough(world.cost(target, data)))  # later, the chunks of its trials come and go
     source.kill()
 
     def waits():
@@ -306,7 +295,7 @@ def repair(world):
 
 def drain(world, twin=False):
     image, data, source, target = prepare(world, twin)
-    world.leave({target: world.enough(world.demand(target, data))})
+    world.leave({target: world.enough(world.cost(target, data))})
     code, said = world.first.command("drain", source.name, "--yes")
     world.check("a drain that fits ends", code == 0 and target in world.holders(image), said)
     world.first.command("drain", source.name, "--cancel")
@@ -319,7 +308,7 @@ def drain_beside_a_twin(world):
 
 def mend(world):
     """The host has room only for what it has lost, and no other host has any."""
-    data, holders = Data(world.dice), world.dice.sample(world.new, world.copies)
+    data, holders = Data(world.dice), world.dice.sample(world.hosts, world.copies)
     world.store_on(holders, data)
     world.begin_step()
     host, lost = holders[0], world.dice.sample(sorted(data.room), max(len(data.room) // 3, 1))
@@ -347,10 +336,8 @@ def story_of(seed):
         with contextlib.ExitStack() as stack:
             world = World(site, results, seed, stack)
             dice, base = world.dice, None
-            results.note(f"seed {seed}: {world.copies} replicas, and {world.release or 'no earlier release'}")
-            # Any host may be chosen to check the pieces, and an earlier release then places the image by its own rules.
-            fitting = [way for way in WAYS if way is not pieces or not world.release]
-            steps = [(way, True) for way in fitting] + [(way, False) for way in dice.sample(WAYS, len(WAYS) if lib.LONG else 1)]
+            results.note(f"seed {seed}: {world.copies} replicas")
+            steps = [(way, True) for way in WAYS] + [(way, False) for way in dice.sample(WAYS, len(WAYS) if lib.LONG else 1)]
             for way, fits in dice.sample(steps, len(steps)):
                 base = upload(world, way, fits, base if dice.random() < 0.3 else None)
             jobs = [drain, drain_beside_a_twin, rebalance] + [repair, mend] * (world.copies > 1)

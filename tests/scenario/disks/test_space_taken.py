@@ -1,10 +1,10 @@
-"""The status, `usage` and the previews show what the chunks take on the disks, at any host. LONG=1 adds a host of 0.8.0."""
+"""The status, `usage` and the previews show what the chunks take on the disks, at any host."""
 import json
 import os
 import re
 
 import lib
-from lib import machines, nights, releases
+from lib import machines, nights
 from lib.nights import MIB
 
 
@@ -64,9 +64,9 @@ def shared_nights(site, results):
         results.equal(f"a preview of {body} is refused", host.call("POST", "/v1/space/preview", body).status, 400)
 
 
-def data_elsewhere(site, results, programs=lib.BIN):
+def data_elsewhere(site, results):
     """A witness has no chunk. There are more of them than a count measures."""
-    holder, = site.cluster(1, programs, chunk_bytes="64KiB")
+    holder, = site.cluster(1, chunk_bytes="64KiB")
     witness = site.machine(chunk_bytes="64KiB").start()
     witness.join(holder, "--role", "witness")
     common = os.urandom(32 * MIB)
@@ -74,9 +74,6 @@ def data_elsewhere(site, results, programs=lib.BIN):
     near(results, "a witness counts another host's chunks", space(witness).get("taken_bytes"), nights.room(holder.data))
     near(results, "and what only one image uses", freed(witness, images[0]), 4 * MIB)
     near(results, "its status says so, too", status_figures(witness)[0], nights.room(holder.data))
-    if programs != lib.BIN:
-        results.check("an older host cannot tell", "frees is unknown" in holder.must("image", "delete", images[0], "--dry-run"))
-        results.equal("nor for a project", json.loads(holder.must("usage", "--json"))[0]["taken_bytes"], None)
 
 
 def lost_image(site, results):
@@ -137,10 +134,5 @@ def spread_over_hosts(site, results):
     near(results, "while no image's data changes, no file is measured again", space(one)["taken_bytes"], 6 * MIB)
 
 
-def data_on_an_older_host(site, results):
-    data_elsewhere(site, results, releases.release("0.8.0"))
-
-
 if __name__ == "__main__":
-    raise SystemExit(machines.run("space_taken", shared_nights, data_elsewhere, lost_image, host_away, spread_over_hosts,
-                                  *([data_on_an_older_host] if lib.LONG else [])))
+    raise SystemExit(machines.run("space_taken", shared_nights, data_elsewhere, lost_image, host_away, spread_over_hosts))

@@ -58,7 +58,7 @@ def main():
     results.equal("with LONG=1 that test runs alone, and fails", run(LATE, long="1", beside=True).returncode, 1)
     for what, statement in FINAL.items():
         results.check(f"{what} is final", "\nfailed: test_sample.py\n" in run(statement, beside=True).stdout)
-    done = run('from lib import releases; releases.release("0.3.0")')
+    done = run('from lib import releases; releases.release()')
     results.equal("an earlier release is skipped without the history", done.stdout.splitlines()[-1], "scenarios: 0 passed, 0 failed, 1 skipped")
     return results.close()
 

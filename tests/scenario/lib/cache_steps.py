@@ -14,10 +14,10 @@ def upload(client, body, **fields):
     return image
 
 
-def started_with(cluster, text, programs=lib.BIN):
+def started_with(cluster, text):
     """The exit code and the message of a tesserad that refuses these settings."""
     path = os.path.join(cluster.dir, "other.conf")
     with open(path, "w", encoding="utf-8") as f:
         f.write(text + "".join(f"\n{kind}_listen = 127.0.0.1:{caches.free_port()}" for kind in ("api", "peer", "raft")))
-    done = subprocess.run([os.path.join(programs, "tesserad"), "--config", path], capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run([os.path.join(lib.BIN, "tesserad"), "--config", path], capture_output=True, text=True, timeout=60, check=False)
     return done.returncode, done.stderr

@@ -45,9 +45,9 @@ def cells():
 
 
 def simulator_of(version):
-    """Builds the simulator of an earlier release with today's story, in a tree of its own. A release that lacks the story has a patch."""
-    story, patches = sorted(SIM.glob("story_recurring.[ch]")), list(SIM.glob(f"earlier/{version}.patch"))
-    digest = hashlib.sha256(b"".join(path.read_bytes() for path in story + patches)).hexdigest()
+    """Builds the simulator of an earlier release with today's story, in a tree of its own."""
+    story = sorted(SIM.glob("story_recurring.[ch]"))
+    digest = hashlib.sha256(b"".join(path.read_bytes() for path in story)).hexdigest()
     with releases.locked_tree(f"{releases.RELEASES[version]}-sim") as folder:
         tree = pathlib.Path(folder)
         stamp = tree / "story.sha256"
@@ -55,10 +55,6 @@ def simulator_of(version):
             stamp.unlink(missing_ok=True)
             shutil.rmtree(tree / "tests", ignore_errors=True)
             releases.unpack(releases.RELEASES[version], folder)
-            for patch in patches:
-                subprocess.run(["git", "--git-dir=/dev/null", "apply", patch], cwd=tree, check=True)
-            if not patches and not (tree / "tests/sim/story_recurring.c").exists():
-                raise SystemExit(f"the simulator of {version} lacks the story, and tests/sim/earlier has no patch for it")
             for path in story:
                 shutil.copy(path, tree / "tests/sim")
             releases.build(folder, "sim")

@@ -4,7 +4,6 @@ import hashlib
 import http.server
 import json
 import os
-import re
 import socketserver
 import subprocess
 import sys
@@ -17,14 +16,13 @@ PIECE = 32 * lib.MIB
 
 
 class Relay(socketserver.ThreadingUnixStreamServer):
-    """Passes requests on to the local socket of a host. `before(method, path, body)` runs first, and may return another body. With `old`
-    the host neither gets nor shows digests and fingerprints, like one of an older version."""
+    """Passes requests on to the local socket of a host. `before(method, path, body)` runs first, and may return another body."""
 
     daemon_threads = True
 
-    def __init__(self, site, before, old):
+    def __init__(self, site, before):
         super().__init__(os.path.join(tempfile.mkdtemp(dir=site.folder), "socket"), Relayed)
-        self.site, self.before, self.old, self.sent = site, before, old, []
+        self.site, self.before, self.sent = site, before, []
 
     def handle_error(self, request, client_address):
         if not isinstance(sys.exc_info()[1], ConnectionError):
@@ -51,12 +49,8 @@ class Relayed(http.server.BaseHTTPRequestHandler):
         body = s.before(self.command, path, body) or body
         if "X-Tessera-Piece" in self.headers:
             s.sent.append(int(self.headers["X-Tessera-Piece"]))
-        if s.old:
-            path, body = re.sub(r"&fingerprint=\w+", "", path), b"" if path.endswith("/seal") else body
         headers = {k: v for k, v in self.headers.items() if k.startswith(("X-", "Content-Type"))}
         status, answer = s.site.raw(self.command, path, body, headers)
-        if s.old:
-            answer = re.sub(rb'"(digest|fingerprint|digest_chunk_bytes)":', rb'"unknown_\1":', answer)
         self.send_response(status)
         self.send_header("Content-Length", str(len(answer)))
         self.end_headers()
@@ -120,20 +114,20 @@ class Site:
         assert self.raw("PUT", f"/v1/uploads/{upload}/pieces", data, headers)[0] == 200
 
     def begun(self, name, path, numbers):
-        """The image of an upload as an older command leaves it."""
+        """The image of an upload that another client has begun without a fingerprint."""
         image = self.call("POST", "/v2/images", {"name": name, "disk_format": "raw", "container_format": "bare"})[1]["id"]
         upload = self.call("POST", "/v1/uploads", {"image": image, "size": os.path.getsize(path)})[1]["id"]
         for number in numbers:
             self.put(upload, path, number)
         return image
 
-    def upload(self, name, path, before=lambda *_: None, old=False, killed_at=None, **options):
+    def upload(self, name, path, before=lambda *_: None, killed_at=None, **options):
         """Runs the command. The result has `image`, and the numbers of the pieces that were `sent`."""
         def kill(*_):
             process.kill()
             raise ConnectionError
 
-        with Relay(self, once(*killed_at, kill) if killed_at else before, old) as relay:
+        with Relay(self, once(*killed_at, kill) if killed_at else before) as relay:
             threading.Thread(target=relay.serve_forever, args=(0.02,)).start()
             words = [os.path.join(lib.BIN, "tessera"), "--socket", relay.server_address, "image", "upload", path, "--name", name, "--disk-format", "raw"]
             try:

@@ -5,8 +5,8 @@ import time
 import urllib.parse
 
 import lib
-from lib import haproxy, releases, remedy
-from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, put, start_transfers, works
+from lib import haproxy, remedy
+from lib.outage_lab import COLUMNS, check_promised, check_status, login, longest_waits, start_transfers, works
 from lib.vip_watch import IP4
 
 PORTS = ("-p", "tcp", "-m", "multiport", "--dports", "9292:9294")
@@ -158,38 +158,6 @@ def haproxy_data_port(lab, results):
 
 def haproxy_consensus_port(lab, results):
     behind_haproxy(lab, results, "9294")
-
-
-def restart_with(lab, name, programs):
-    member = lab.member(name)
-    member.process.terminate()
-    member.process.wait()
-    member.programs = programs
-    member.start()
-
-
-def downgrade_while_skipped(lab, results):
-    """0.8.0 knows nothing of skipping, and as a leader it would never take the mark back."""
-    def promises_uploads():
-        return lab.status("host1")["service"]["upload"]["answer"] == "yes"
-
-    firewall(lab)
-    lib.wait_for(lambda: is_skipped(lab) and works(put, lab), 90, 0.5)
-    restart_with(lab, "host2", releases.release("0.8.0"))
-    results.check("a host that goes back to 0.8.0 is no longer skipped", lib.wait_until(lambda: not is_skipped(lab), 40, 0.5))
-    results.check("and is not skipped again", not lib.wait_until(lambda: is_skipped(lab), 35, 1))
-    results.check("the status promises no uploads", lib.wait_until(lambda: not promises_uploads(), 30, 0.5))
-    restart_with(lab, "host2", lib.BIN)
-    results.check("its upgrade brings uploads back", lib.wait_until(lambda: is_skipped(lab) and works(put, lab), 90, 0.5))
-
-    restart_with(lab, "host1", releases.release("0.8.0"))
-    lab.member("host2").inside("iptables", "-w", "-F", "INPUT")
-    results.check("0.8.0 takes uploads when the firewall is open", lib.wait_until(lambda: works(put, lab), 60, 0.5))
-    results.check("a newer host shows no mark beside it", lib.wait_until(lambda: not any(h.get("skipped") for h in lab.status("host3")["hosts"]), 30, 0.5))
-    restart_with(lab, "host1", lib.BIN)
-    results.check("no mark is left after the upgrade", lib.wait_until(lambda: works(put, lab) and not is_skipped(lab), 60, 0.5))
-    lab.settle()
-    print("cells:", *(f"{'yes' if works(column, lab) else 'no':>9}" for column in COLUMNS))
 
 
 # ---- Keystone ----------------------------------------------------------------------------------------

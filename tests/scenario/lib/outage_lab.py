@@ -6,7 +6,7 @@ import threading
 import time
 
 import lib
-from lib import bent, caches, loop_disk, name_servers, netlab, pair_lab, releases, vip_transfers
+from lib import bent, caches, loop_disk, name_servers, netlab, pair_lab, vip_transfers
 from lib.fake_keystone import FakeKeystone, token_body
 from lib.vip_watch import IP4, Watch
 
@@ -44,8 +44,6 @@ class Lab(vip_transfers.LargeImage, pair_lab.Lab):
             self.use_own_clocks()
         if self.fault == "first_name_server_down":
             self.use_names()
-        if self.fault == "unheard_older_follower":
-            self.member(self.victim).programs = releases.release("0.7.0")
         netlab.NetCluster.form(self)
         for member in self.members:
             self.write(f".{member.name}", str(member.process.pid))

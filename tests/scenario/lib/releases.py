@@ -1,19 +1,18 @@
-"""The programs of earlier releases."""
+"""The programs of the previous release."""
 import contextlib
 import fcntl
 import os
+import pathlib
+import re
 import subprocess
 
 import lib
 
-RELEASES = {"0.1.0": "b0d2e58", "0.2.0": "2cc6dcd5", "0.3.0": "969bfc7d", "0.4.0": "a853281d", "0.5.0": "735f0e06", "0.6.0": "2267a092",
-            "0.7.0": "c7663dc0", "0.8.0": "c65db05a", "0.9.0": "3f159896", "1.0.0": "842a7ce9"}
+# The releases that may run beside this one. Of earlier ones, the tests have only the data (stored.py).
+RELEASES = {"1.1.0": "b785435a"}
+PREVIOUS = list(RELEASES)[-1]
 PROGRAMS = ("tesserad", "tessera")
 GIT = ("git", f"--git-dir={lib.ROOT}/.git")
-
-
-def chosen_releases():
-    return [version for version, commit in RELEASES.items() if os.environ.get("VERSION", commit) == commit]
 
 
 def require_history(commit="HEAD"):
@@ -47,11 +46,24 @@ def locked_tree(name):
         yield os.path.realpath(tree)
 
 
-def release(version):
-    """The folder with the programs of an earlier release."""
+def release(version=PREVIOUS):
+    """The folder with the programs of that release."""
     with locked_tree(RELEASES[version]) as tree:
         folder = os.path.join(tree, "build", "release", "bin")
         if not all(os.access(os.path.join(folder, name), os.X_OK) for name in PROGRAMS):
             unpack(RELEASES[version], tree)
             build(tree, *PROGRAMS)
     return folder
+
+
+def with_version(version, programs, folder):
+    """Fills @folder with a copy of the daemon in @programs that calls itself @version, which must not be longer than its own."""
+    def version_of(path):
+        return re.search(rb"\d+\.\d+\.\d+\S*", subprocess.run([path, "--version"], stdout=subprocess.PIPE, check=True).stdout)[0]
+
+    program, copy = pathlib.Path(programs, "tesserad"), pathlib.Path(folder, "tesserad")
+    own = version_of(program) + b"\0"
+    copy.write_bytes(program.read_bytes().replace(own, version.encode().ljust(len(own), b"\0")))
+    copy.chmod(0o755)
+    assert version_of(copy) == version.encode()
+    return str(folder)

@@ -32,26 +32,23 @@ def clone_of(host):
     return clone
 
 
-def boot(host, times, programs=lib.BIN):
+def boot(host, times):
     for _ in range(times - 1):
-        boot(host, 1, programs)
+        boot(host, 1)
         host.stop()
-    if not host.start(programs).ready():
+    if not host.start().ready():
         raise lib.ClusterFailure(f"{host.name} is not the only voter")
 
 
-def cold_rollback(site, first=lib.BIN, second=lib.BIN, prepare=lambda host: host.upload(1), **settings):
+def cold_rollback(site, prepare=lambda host: host.upload(1), **settings):
     """(good host, host that is rolled back to a time when it was the only voter, image that it lacks). Both are stopped."""
-    good, back = site.cluster(2, second if first == lib.BIN else first, **settings)
+    good, back = site.cluster(2, **settings)
     in_step(good, back)
     prepare(good)
     good.stop()
-    if lib.BIN == first == second:
-        back.stop()
-    else:  # 0.3.0 may give the vote back to a host that has just stopped
-        back.kill()
+    back.stop()
     snapshot(back)
-    back.start(second), good.start(first), in_step(good, back)
+    back.start(), good.start(), in_step(good, back)
     new = good.upload(2)
     good.stop(), back.stop()
     return good, roll_back(back), new

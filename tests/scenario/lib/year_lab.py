@@ -12,7 +12,7 @@ from lib import netlab, pair_lab, pki
 from lib.releases import release
 
 LAYOUTS = {"two": "two hosts on one network", "witness": "two hosts and a witness", "three": "three hosts, which are four at times",
-           "fencing": "two hosts with fence hooks", "ipv6": "two hosts and a witness on IPv6", "older": "two hosts, of which one runs 0.7.0"}
+           "fencing": "two hosts with fence hooks", "ipv6": "two hosts and a witness on IPv6", "older": "two hosts, of which one runs the previous release"}
 NAME = "images.test"
 
 
@@ -36,7 +36,7 @@ class Lab(netlab.NetCluster):
         for member in self.members:
             self.equip(member)
         if self.layout == "older":
-            self.members[1].programs = release("0.7.0")
+            self.members[1].programs = release()
         super().form()
         for member in self.members:
             self.wire_switch(member.name, member.process.pid)

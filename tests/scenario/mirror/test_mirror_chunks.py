@@ -1,5 +1,5 @@
 """A mirror moves only the chunks that the second site lacks, and asks before it takes a promotion back. LONG=1 adds a copy that is
-continued on three hosts after a minute, and sites of version 0.8.0. Arguments choose stories by their names."""
+continued on three hosts after a minute. Arguments choose stories by their names."""
 import contextlib
 import os
 import pathlib
@@ -9,17 +9,15 @@ import time
 import unittest.mock
 
 import lib
-from lib import data_files, lost_chunks, machines, mirrors, nights, releases, remedy
+from lib import data_files, lost_chunks, machines, mirrors, nights, remedy
 from lib.lost_chunks import CHUNK, Disk, all_served, chunks_of
 
 
 @contextlib.contextmanager
-def sharing_site(hosts=2, programs=lib.BIN, **settings):
-    with contextlib.ExitStack() as stack:
-        with unittest.mock.patch.dict(os.environ, TESSERA_BIN=programs):
-            cluster = stack.enter_context(lib.Cluster(hosts, {"chunk_bytes": CHUNK, **settings}))
+def sharing_site(hosts=2, **settings):
+    with lib.Cluster(hosts, {"chunk_bytes": CHUNK, **settings}) as cluster, lib.Client(cluster, "host1") as client:
         nights.turn_on(nights.operator(cluster))
-        yield cluster, stack.enter_context(lib.Client(cluster, "host1"))
+        yield cluster, client
 
 
 def follow(source, target):
@@ -143,30 +141,6 @@ def resumes(_site, results):
         results.check("the pieces go", lib.wait_until(lambda: len(stored(west, "manifests")) == 1 and stored(west) == needed, 120, 0.5))
 
 
-def older_sites(_site, results):
-    old = releases.release("0.8.0")
-    with sharing_site(programs=old) as (east, here):
-        images, shared = three_nights(here)
-        folder = f"{east.dir}/backups"
-        east.tessera("host1", "backup", "create", folder, "--data", "--init")
-        for what, programs, status in (("new", lib.BIN, 400), ("old", old, 404), ("half upgraded", old, 409)):
-            with sharing_site(programs=programs) as (west, there):
-                if what == "half upgraded":
-                    west.stop("host1")
-                    west.start("host1")
-                    west.await_ready()
-                mirror = follow(east, west)
-                results.check(f"an old source's chunks cross once to a site that is {what}", moved(mirror) < 1.1 * nights.room(data_dirs(east)[0]))
-                results.equal("its answer to an empty manifest", there.call("POST", f"/v1/images/{images[0][0]}/chunks", b"").status, status)
-                west.settle()
-                lose(west, shared)
-                results.equal("a repair moves one chunk", moved(mirror), CHUNK)
-                results.check("the nights are whole, and still mapped", all_served(there.call, images) and nights.is_mapped(there.call, images[0][0]))
-                lost_chunks.remove(data_dirs(west), shared)
-                code, said = nights.operator(west)("backup", "fill", folder)
-                results.check("a fill heals them, too", code == 0 and all_served(there.call, images), said)
-
-
 def other_forms(_site, results):
     with sharing_site() as (east, here):
         images, _ = three_nights(here)
@@ -183,5 +157,5 @@ def other_forms(_site, results):
 
 
 if __name__ == "__main__":
-    STORIES = (heals, takes_a_promotion_back, *([resumes, older_sites, other_forms] if lib.LONG else []))
+    STORIES = (heals, takes_a_promotion_back, *([resumes, other_forms] if lib.LONG else []))
     raise SystemExit(machines.run("mirror_chunks", *(story for story in STORIES if story.__name__ in sys.argv[1:] or not sys.argv[1:])))

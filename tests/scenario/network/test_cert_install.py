@@ -9,7 +9,7 @@ import socket
 import ssl
 
 import lib
-from lib import blame, machines, pki, releases, remedy
+from lib import blame, machines, pki, remedy
 from lib.company import NAME, Company
 
 
@@ -181,18 +181,5 @@ def key_and_backups(site, results):
     remedy.follow(site, results, "The backup lacks the certificate", said, spare.name, only="tessera cert", CHAIN=chain, KEY=key)
 
 
-def older_host(site, results):
-    old, company = releases.release("0.6.0"), Company(site.dir)
-    one, two = site.cluster(1)[0], site.machine().start(old)
-    two.join(one)
-    machines.await_voters(one, two)
-    refuses(results, "it needs all hosts upgraded", one, company.issue(), "host2 runs an older version")
-    two.stop().start().ready()
-    files = company.issue()
-    results.check("and works then", lib.wait_until(lambda: one.command("cert", "install", *files)[0] == 0, 30, 0.5))
-    site.machine().start(old).join(one)
-    results.check("the status warns of an older host that joins later", "host3" in one.warns("CERT_MISSING"))
-
-
 if __name__ == "__main__":
-    raise SystemExit(machines.run("cert_install", life_of_a_certificate, files_of_single_hosts, key_and_backups, *([older_host] if lib.LONG else [])))
+    raise SystemExit(machines.run("cert_install", life_of_a_certificate, files_of_single_hosts, key_and_backups))

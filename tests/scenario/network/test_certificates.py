@@ -9,7 +9,7 @@ import tempfile
 import time
 
 import lib
-from lib import machines, pki, releases
+from lib import pki
 from lib.bent import DAY_S, bend, preloaded
 from lib.lone_host import Host
 from lib.membership import Extra, does, token
@@ -142,23 +142,6 @@ def years_off(cluster, results):
         lambda: all(served(cluster, name, os.path.join(cluster.dir, "ca.pem")) for name in names), 40))
 
 
-def upgraded(site, results):
-    """The certificates of 0.5.0 last ten years. A host replaces its own when it is upgraded, or when such a host has admitted it."""
-    def span(host):
-        return span_days((host.data / "certs" / "host.pem").read_text(encoding="utf-8"))
-
-    old, first = site.cluster(2, releases.release("0.5.0"))
-    image = old.upload(1)
-    results.check("the old certificates are too long", min(span(old), span(first)) > APPLE_DAYS)
-    first.stop().start()
-    results.check("an upgraded host gets a shorter one", lib.wait_until(lambda: span(first) < APPLE_DAYS, 30))
-    machines.await_voters(old, first)
-    new = site.machine().start()
-    new.join(old)
-    results.check("so does a host that joins", lib.wait_until(lambda: span(new) < APPLE_DAYS, 30))
-    results.check("the hosts of both releases work together", machines.await_voters(old, first, new) and new.serves(image) and old.serves(new.upload(2)))
-
-
 def fast_clock(results, folder):
     """A cluster is formed while the clock is five hours ahead; then the clock is set right."""
     host, base = Host(folder), lib.free_port_base(1)
@@ -183,8 +166,6 @@ def body(cluster, results):
 
 
 def main():
-    if lib.LONG and machines.run("upgraded certificates", upgraded):
-        return 1
     with tempfile.TemporaryDirectory(prefix="tessera-bent-") as folder:
         os.environ["LD_PRELOAD"] = preloaded(folder)
         try:

@@ -1,6 +1,6 @@
-"""Chunks are stored compressed, travel so on each path where both sides know that, and stock clients get what they always got.
+"""Chunks are stored compressed, travel so on each path, and stock clients get what they always got.
 
-With LONG=1, each path also runs with 0.6.0 at either end."""
+With LONG=1, each path also runs with the previous release at either end."""
 import contextlib
 import pathlib
 import struct
@@ -18,11 +18,11 @@ def each_path(site, results, sender=lib.BIN, receiver=lib.BIN):
     image, data = store(one, disk(1))
 
     @contextlib.contextmanager
-    def moves(what, machine, counter, compressed=sender == receiver):
+    def moves(what, machine, counter):
         before = metric(machine, counter)
         yield
         share = (metric(machine, counter) - before) / len(data)
-        results.check(f"{what} is {'compressed' if compressed else 'plain'}", 0.2 < share < 0.7 if compressed else share > 0.9, f"{share:.2f} of the bytes")
+        results.check(f"{what} is compressed", 0.2 < share < 0.7, f"{share:.2f} of the bytes")
 
     with moves("the command's download", one, "client_bytes_out_total"):
         results.check("the command gets the image", remote(one, receiver, "image", "download", image) == data)
@@ -38,14 +38,14 @@ def each_path(site, results, sender=lib.BIN, receiver=lib.BIN):
     remote(one, sender, "backup", "verify", f"{site.dir}/backups")
 
     mirror = first_host(site, receiver)
-    with moves("a mirror", one, "client_bytes_out_total", compressed=True):
+    with moves("a mirror", one, "client_bytes_out_total"):
         remote(one, receiver, "--socket", mirror.socket, "mirror", "--from", "envvars")
     results.check("the second site has the image", mirror.serves((image, data)))
     mirror.kill()
 
     caches = [new_cache(site, one, programs) for programs in (receiver, sender)]
     for cache in caches:
-        with moves("a cache's fill", cache, "peer_bytes_in_total") if cache is caches[0] or sender == receiver else contextlib.nullcontext():
+        with moves("a cache's fill", cache, "peer_bytes_in_total"):
             results.check("a cache serves the image", get(one, cache, f"/v2/images/{image}/file", RECORDS).read() == data)
     results.check("the second cache has read from the first", metric(caches[1], 'cache_read_bytes_total{from="cache"}') > 0)
     results.check("what a cache only passes on is plain", get(one, caches[0], f"/v1/backup/images/{image}/data", RECORDS).read() == data)
@@ -94,12 +94,12 @@ def little_memory(site, results):
     results.check("and of ten, none is read again after a while", lib.wait_until(lambda: reads(*range(10)) == 0, 30))
 
 
-def from_an_older_release(site, results):
-    each_path(site, results, sender=releases.release("0.6.0"))
+def from_the_previous_release(site, results):
+    each_path(site, results, sender=releases.release())
 
 
-def to_an_older_release(site, results):
-    each_path(site, results, receiver=releases.release("0.6.0"))
+def to_the_previous_release(site, results):
+    each_path(site, results, receiver=releases.release())
 
 
 def plain_records(reply):
@@ -122,4 +122,4 @@ def clients_that_stall(site, results):
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("compression", each_path, room_and_ranges, little_memory, clients_that_stall,
-                                  *([from_an_older_release, to_an_older_release] if lib.LONG else [])))
+                                  *([from_the_previous_release, to_the_previous_release] if lib.LONG else [])))

@@ -193,19 +193,6 @@ def address_of_dhcp(lab, results):
     holder.inside("ip", "addr", "flush", "dev", "peers", "to", IP4)
 
 
-def left_by_older_version(lab, results):
-    """Version 0.2.0 set the address without a mark, for two seconds."""
-    holder = lab.holder()
-    other = next(m for m in lab.members if m is not holder)
-    with killed(lab, other):
-        other.inside("ip", "addr", "add", f"{IP4}/32", "dev", "peers", "valid_lft", "2", "preferred_lft", "2")
-        done = other.inside(os.path.join(lib.BIN, "tesserad"), "--check-config", os.path.join(other.folder, "tesserad.conf"), check=False)
-        results.check("an address of an older version is no mistake in the settings", "the settings are good" in done, done.strip())
-    results.check("a host that starts beside it becomes ready", lab.await_ready(60) is not None)
-    lab.must(other.name, "admin-endpoint", "move", other.name)
-    results.check("and takes the address", lib.wait_until(lambda: lab.holders() == [other], 15))
-
-
 def main():
     name = os.path.basename(__file__)
     why = privileges.missing("networks", "sysctl")
@@ -214,7 +201,7 @@ def main():
     results = lib.Results(name)
     try:
         with Lab() as lab:
-            for part in (clients_notice, moves_its_own_address, left_by_older_version, own_address_flaps, address_of_dhcp):
+            for part in (clients_notice, moves_its_own_address, own_address_flaps, address_of_dhcp):
                 part(lab, results)
             for member in lab.members:
                 results.check(f"{member.name} still runs", member.process.poll() is None)

@@ -13,7 +13,7 @@ import threading
 import time
 
 import lib
-from lib import machines, pairs, privileges, product_texts, releases, remedy
+from lib import machines, pairs, privileges, product_texts, remedy
 from lib.bent import DAY_S, preloaded
 
 SLOW = True
@@ -459,25 +459,6 @@ def takeovers(site, results):
     well(results, "after NO_QUORUM", [one], image)
 
 
-def older_daemon(site, results):
-    one, _, three = hosts = site.cluster(3, releases.release("0.2.0"))
-    image, said = one.upload(1), refusal(three, "host", "reset", "--yes")
-    remedy.follow(site, results, "which cannot reset itself", said, three.stop().name)
-    remedy.join_again(site, results, three.start().name, "host1")
-    well(results, "after the reset of an older host", hosts, image)
-
-
-def needed_voter(site, results):
-    """The older of two hosts cannot hand its vote over."""
-    one, two = site.cluster(2, releases.release("0.2.0"), replicas=1, write_replicas=1)
-    machines.await_voters(one, two.stop().start())
-    image = two.upload(1)
-    lib.wait_for(lambda: two.status()["leader"] == "host2" or two.command("leader", "transfer", "host2")[0] == 0, 30, 0.2)
-    remedy.follow(site, results, "Remove it while it runs", two.must("drain", "host1", "--yes"), "host2")
-    one.kill()
-    well(results, "after the removal", [two], image)
-
-
 # ---- long work ---------------------------------------------------------------------------------------
 
 def large_upload(host, seed):
@@ -558,7 +539,7 @@ def image_without_owner(cluster, results):
 
 COSTLY = [ways_to_restore, files_and_names, owners_and_modes, authority_expires, joins, tokens, full_cluster, removed_host,
           damaged_files, older_disks, damaged_and_left_behind, restore_page, after_a_restore, two_clusters, recovery_page, takeovers,
-          older_daemon, needed_voter, jobs, interrupted_rebalance, interrupted_verify]
+          jobs, interrupted_rebalance, interrupted_verify]
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("remedies typed", one_host, *(COSTLY if lib.LONG else [])) |

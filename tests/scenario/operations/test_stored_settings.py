@@ -1,5 +1,4 @@
-"""docs/settings.md: the cluster stores its settings, all hosts follow them, and a restore brings them back.
-LONG=1 adds hosts of release 0.4.0."""
+"""docs/settings.md: the cluster stores its settings, all hosts follow them, and a restore brings them back."""
 import json
 import pathlib
 import signal
@@ -7,7 +6,6 @@ import time
 
 import lib
 from lib import blame, machines, manual, remedy
-from lib.releases import release
 
 OUTSIDE = {"virtual_ip": "192.0.2.200/24", "public_endpoint": "https://localhost:PORT", "internal_endpoint": "https://127.0.0.1:PORT",
            "webhook_url": "http://127.0.0.1:PORT/hook", "ceph_pool": "0f0f0f0f-0f0f-4f0f-8f0f-0f0f0f0f0f0f/images"}
@@ -16,8 +14,6 @@ VALUES = {"disk_formats": "raw, qcow2",
           "glance_regions": "West=https://west.example.org", "import_schemes": "https", "import_ports": "443, 8443",
           "import_hosts_allowed": "a.example.org", "import_hosts_denied": "b.example.org", "import_addresses_allowed": "192.0.2.0/24",
           "image_tag_quota": "1", "write_replicas": "1", "suspect_ms": "3s", "down_ms": "6s", "delete_delay": "60"}
-OLDER = ("replicas", "repair_mib_per_second", "scrub_days", "delete_delay", "survivor_serves", "compress_images",
-         "share_snapshot_blocks")  # they have records of their own
 SECRET = "s3cret-0123456789abcdef"
 
 
@@ -195,19 +191,6 @@ def fewer_write_replicas(site, results):
     results.timely("an upload no longer waits for the third host", took < 7, f"{took:.1f} s")
 
 
-def older_leader(site, results):
-    one, = site.cluster(1, release("0.4.0"))
-    two = site.machine().start()
-    two.join(one)
-    machines.await_voters(one, two)
-    for name in ("survivor_serves", "raw_strict"):
-        results.check(f"{name} waits for the upgrade", *refused(two, "finish the upgrade", "config", "set", name, "yes"))
-    backup = one.backup("backup")
-    one.stop()
-    said = two.reset().start().must("restore", backup)
-    results.check("its backup is said to lack the settings", "Compare this host's file" in said, said)
-
-
 def restore_on_witness(site, results):
     one, = site.cluster(1)
     image = one.upload(1)
@@ -227,23 +210,6 @@ def reference(site, results):
     results.equal("every setting has a heading in the reference", sorted(listed(one).keys() - manual.sections("reference/settings.md")), [])
 
 
-def older_release(site, results):
-    old = release("0.4.0")
-    one, = site.cluster(1)
-    two = site.machine().start(old)
-    two.join(one)
-    machines.await_voters(one, two)
-    rows = [row for name, row in listed(one).items() if row["settable"] and name not in OLDER]
-    results.equal("nothing is stored beside an older host", [row["name"] for row in rows if not refused(
-        one, "older version", "config", "set", row["name"], another_value(row).replace("PORT", str(one.ports[0] + 5)))[0]], [])
-    machines.await_voters(one, two.stop().start())
-    results.check("but after its upgrade", lib.wait_until(lambda: one.command("config", "set", "raw_strict", "yes")[0] == 0, 20))
-    three = site.machine().start(old)
-    results.check("no older host joins", *refused(three, "upgrade it", "cluster", "join", one.must("cluster", "token", "create")))
-    results.check("or restores the backup", *refused(three, "newer", "restore", one.backup("backup")))
-    results.equal("or opens the store", two.stop().start(old).process.wait(30), 76)
-
-
 if __name__ == "__main__":
     raise SystemExit(machines.run("stored_settings", every_setting, wrong_values, secrets_and_files, slips_and_outage, fewer_write_replicas,
-                                  dead_leader, restore_on_witness, reference, *([older_release, older_leader] if lib.LONG else [])))
+                                  dead_leader, restore_on_witness, reference))

@@ -11,7 +11,6 @@ import time
 import lib
 from lib import blame, machines, remedy
 from lib.pairs import OPTIONS, in_step, mark, voters, with_agents
-from lib.releases import release
 
 PAIR = {"EVEN_VOTERS": "there are two hosts", "FEW_IMAGE_HOSTS": "there are two hosts"}
 
@@ -300,46 +299,6 @@ def both_sides(site, results):
     results.check("neither deletes anything", one.serves(mine) and two.serves(theirs))
 
 
-def older_release(site, results):
-    one, two = site.cluster(2, os.environ.get("TESSERA_OLD_BIN") or release("0.2.0"))
-    one.stop().start()
-    machines.await_voters(one, two)
-    one.must("host", "maintenance", one.name, "on")
-    time.sleep(2)
-    results.equal("beside an older release both hosts keep their votes", voters(two), [one.name, two.name])
-    one.must("host", "maintenance", one.name, "off")
-    two.stop().start()
-    in_step(one, two)
-    one.stop()
-    results.check("after the upgrade a stop costs nothing", two.serves(two.upload(1)))
-
-
-def upgraded_cluster(site, results):
-    def advised():
-        return "tessera config set survivor_serves yes" in one.command("doctor")[1]
-
-    one, two = site.cluster(2, release("0.4.0"))
-    one.stop().start()
-    in_step(one, two)
-    results.check("beside an older host, survivor_serves cannot be set", one.command("config", "set", "survivor_serves", "yes")[0] != 0)
-    results.check("and is not advised", not advised())
-    two.stop().start()
-    in_step(one, two)
-    results.equal("the upgrade leaves it off", one.must("config", "get", "survivor_serves").strip(), "no")
-    results.check("doctor advises it", lib.wait_until(advised, 20, 0.5))
-    one.must("config", "set", "survivor_serves", "false")
-    results.check("until the operator has chosen", lib.wait_until(lambda: not advised(), 20, 0.5))
-
-
-def older_host_joins(site, results):
-    new, = site.cluster(1)
-    old = site.machine().start(release("0.4.0"))
-    old.join(new)
-    results.equal("a new cluster has survivor_serves", new.must("config", "get", "survivor_serves").strip(), "yes")
-    results.check("an older host works in it", in_step(new, old) and old.serves(new.upload(1)))
-
-
 if __name__ == "__main__":
     raise SystemExit(machines.run("two_hosts", planned_stops, stop_before_hearing, removal, off_after_removal, takeover, fencing,
-                                  *([all_in_maintenance, only_voter_crashes, bad_hooks, both_sides, older_release, upgraded_cluster,
-                                     older_host_joins] if lib.LONG else [])))
+                                  *([all_in_maintenance, only_voter_crashes, bad_hooks, both_sides] if lib.LONG else [])))

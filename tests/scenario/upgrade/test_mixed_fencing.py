@@ -1,4 +1,4 @@
-"""One of two hosts with a fence_hook still runs 0.6.0, whose turns begin after 4 seconds. The upgraded one must count alike, whether its turn is the
+"""One of two hosts with a fence_hook still runs the previous release. The upgraded one must count the turns alike, whether its turn is the
 first or the second. Otherwise the two could switch each other off."""
 import pathlib
 import re
@@ -8,14 +8,14 @@ import lib
 from lib import netlab, pair_lab, releases, vip_transfers
 
 LONG_ONLY = True
-DUE_SECONDS = {"host1": 4, "host2": 11}  # a turn is fence_timeout_ms and a margin of 5 s
+DUE_SECONDS = {"host1": 12, "host2": 19}  # a turn is fence_timeout_ms and a margin of 5 s
 LATEST_SECONDS = 2  # a host that is later than this lets its turn pass
 
 
 class Lab(pair_lab.Lab):
     def form(self):
         for member in self.members:
-            member.programs = releases.release("0.6.0")
+            member.programs = releases.release()
         super().form()
 
 

@@ -1,4 +1,4 @@
-"""Hosts of 0.8.0 and of this release pass an upload on to each other, whichever of them receives it."""
+"""Hosts of the previous release and of this one pass an upload on to each other, whichever of them receives it."""
 import lib
 from lib import machines, releases
 from lib.compressible import CALM, disk, first_host, metric, store
@@ -23,7 +23,7 @@ def upload_through_each(hosts, results, seed):
 
 
 def rolling_upgrade(site, results):
-    old = releases.release("0.8.0")
+    old = releases.release()
     hosts = [first_host(site, old), *(site.machine(**CALM).start(old) for _ in range(2))]
     for host in hosts[1:]:
         host.join(hosts[0])

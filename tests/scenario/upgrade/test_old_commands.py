@@ -1,9 +1,6 @@
-"""Hosts and workstations are not upgraded in one moment. So the `tessera` command of each earlier release works with the newest hosts, and the
+"""Hosts and workstations are not upgraded in one moment. So the `tessera` command of the previous release works with the newest hosts, and the
 newest command with hosts of that release: every command that existed then does the same, with the same exit code. Its JSON has all
-fields that it had, and its tables have all columns. The clusters are formed by these commands, too. A command that came later says that
-the host is too old for it.
-
-test_upgrade.py says where the programs of earlier releases come from."""
+fields that it had, and its tables have all columns. The clusters are formed by these commands, too."""
 import contextlib
 import json
 import os
@@ -12,20 +9,14 @@ import subprocess
 import tempfile
 
 import lib
-from lib.releases import chosen_releases, release
+from lib.releases import PREVIOUS, release
 
 LONG_ONLY = True
 NEW = lib.BIN
 KEYSTONE = "http://127.0.0.1:9"  # nobody answers there
 FAIL = {"image show of none": 3, "host role, refused": 3, "host remove, refused": 3, "host remove of none": 3, "cluster init, again": 3,
-        "cluster join, again": 3, "keystone register": 3, "wrong usage": 2, "no such command": 2}  # in the first release
-TWO_HOSTS = {"0.2.0": {"ok-to-stop host2": 1, "status --check": 1},  # one of two hosts cannot go on alone
-             "0.3.0": {"status --check": 1}, "0.4.0": {"status --check": 1},
-             "0.5.0": {"status --check": 1}, "0.6.0": {"status --check": 1},
-             "0.7.0": {"status --check": 1}, "0.8.0": {"status --check": 1}, "0.9.0": {"status --check": 1},
-             "1.0.0": {"status --check": 1}}  # or only after an orderly stop
-LATER = ("drain host2 --yes", "drain host2 --cancel", "host maintenance host2 on", "host rename host2 host9", "ok-to-stop host2", "rebalance --dry-run",
-         "job list", "replica list", "event list", "cert list", "config list", "config set replicas 2", "scrub start", "backup create FILE")
+        "cluster join, again": 3, "keystone register": 3, "wrong usage": 2, "no such command": 2,
+        "status --check": 1}  # two hosts always have a warning
 
 
 def mixed(folder, command, host):
@@ -86,8 +77,7 @@ class Operator:
         return answer or {}
 
 
-def second_release(o, image, folder):
-    """The commands that came with 0.2.0."""
+def operations(o, image, folder):
     # The event of a warning has further fields. Two hosts always have a warning, but it is recorded only after some seconds.
     assert lib.wait_until(lambda: "warning.raised" in o.run(["event", "list", "-o", "json"])[1], 60, 0.5)
     for words in ("event list", "ok-to-stop host2", "rebalance --dry-run", "job list --all", "replica list", "replica list --missing", "cert list",
@@ -103,8 +93,7 @@ def second_release(o, image, folder):
     o.does("image import", "image", "import", f"{folder}/export", "--new-id")
 
 
-def third_release(o, image, folder):
-    """The commands that came with 0.3.0."""
+def tenants_and_disks(o, image, folder):
     os.mkdir(f"{folder}/disk2")
     for words in ("project create work", "user create carol --password-file FOLDER/admin-password", "user grant carol --project work",
                   "image set IMAGE --property a=b --shared", "image unset IMAGE --property a", "image share IMAGE work",
@@ -118,8 +107,7 @@ def third_release(o, image, folder):
         o.does(words, *words.replace("FOLDER", folder).split(), text=False)
 
 
-def every_command(cluster, programs, version):
-    """All commands of that version."""
+def every_command(cluster, programs):
     o, path = Operator(cluster, programs), os.path.join(cluster.dir, "disk.raw")
     with open(path, "wb") as f:
         f.write(os.urandom(40 * lib.MIB))
@@ -139,10 +127,8 @@ def every_command(cluster, programs, version):
     o.does("image inspect FILE", "image", "inspect", path, "--disk-format", "raw")
     o.does("image show of none", "image", "show", lib.new_id())
     o.does("host list", "host", "list")
-    if version != "0.1.0":
-        second_release(o, image, cluster.dir)
-    if version not in ("0.1.0", "0.2.0"):
-        third_release(o, image, cluster.dir)
+    operations(o, image, cluster.dir)
+    tenants_and_disks(o, image, cluster.dir)
     o.does("host role", "host", "role", "host2", "image")
     o.does("host role, refused", "host", "role", "host2", "witness")
     o.does("host remove, refused", "host", "remove", "host2")
@@ -164,37 +150,19 @@ def every_command(cluster, programs, version):
     return o.seen
 
 
-def formed(stack):
-    """The old command gives a host five seconds to start as a member. A busy machine may need more."""
-    for _ in range(4):
-        with contextlib.suppress(lib.ClusterFailure):
-            return stack.enter_context(lib.Cluster(hosts=2))
-    return stack.enter_context(lib.Cluster(hosts=2))
-
-
-def later_commands(cluster, programs):
-    o = Operator(cluster, programs)
-    return {command: o.run(command.replace("FILE", os.path.join(cluster.dir, "backup")).split()) for command in LATER}
-
-
-def compare(results, version):
-    old = release(version)
+def compare(results):
+    old, version = release(), PREVIOUS
     found = {}
     with tempfile.TemporaryDirectory() as folder:
         for what, command, host in ((version, old, old), (f"the command of {version}, new hosts", old, NEW), (f"the new command, hosts of {version}", NEW, old)):
             os.environ["TESSERA_BIN"] = programs = mixed(folder, command, host)
-            with contextlib.ExitStack() as stack:
-                cluster = formed(stack)
-                found[what] = every_command(cluster, programs, version)
-                for name, (code, _, error) in (later_commands(cluster, programs) if (command, host, version) == (NEW, old, "0.1.0") else {}).items():
-                    results.check(f"{what}: {name} says why not", code == 3 and error.count("\n") == 1 and "older version" in error, f"{code}: {error.strip()}")
+            with lib.Cluster(hosts=2) as cluster:
+                found[what] = every_command(cluster, programs)
     expected = found.pop(version)
     failed = {name.replace(" (text)", ""): code for name, (code, _, _) in expected.items() if code is not True and code != 0}
-    results.equal(f"{version} does what this test asks for", failed, FAIL | TWO_HOSTS.get(version, {}))
+    results.equal(f"{version} does what this test asks for", failed, FAIL)
     for what, seen in found.items():
         for name, (code, fields, _) in expected.items():
-            if name.startswith("ok-to-stop host2") and what.endswith("new hosts"):
-                code = 0  # these hand their vote over when they stop
             gone = sorted(fields - seen[name][1])
             results.check(f"{what}: {name}", code == seen[name][0] and not gone,
                           "" if code == seen[name][0] and not gone else f"exit code {seen[name][0]}, was {code}; fields gone: {gone}; {seen[name][2]}")
@@ -202,8 +170,7 @@ def compare(results, version):
 
 def main():
     results = lib.Results(os.path.basename(__file__))
-    for version in chosen_releases():
-        compare(results, version)
+    compare(results)
     return results.close()
 
 

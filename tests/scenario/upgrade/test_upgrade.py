@@ -1,15 +1,11 @@
-"""A cluster of each earlier release is upgraded host by host under load, then one host goes back and forward again, or all for the last release.
-No request through the other hosts fails, all hosts apply the log to the same result, and all data is whole.
-
-Each release is built from the project's history into build/releases/COMMIT. VERSION=969bfc7d tests only that one."""
+"""A cluster of the previous release is upgraded host by host under load, and goes back in the same way, with two hosts and with three.
+No request through the other hosts fails, all hosts apply the log to the same result, and all data is whole."""
 import contextlib
-import functools
 import os
 import subprocess
-import time
 
 import lib
-from lib.releases import RELEASES, chosen_releases, release
+from lib.releases import PREVIOUS, release
 from lib.workload import Load
 
 LONG_ONLY = True
@@ -19,6 +15,7 @@ DEFINITIONS = "/v2/metadefs/namespaces"
 
 def replace_program(cluster, load, name, programs):
     """Stops a host, and starts it again with other programs."""
+    lib.wait_for(lambda: cluster.run_tessera(name, "ok-to-stop", name).returncode == 0, 60, 0.3)
     load.stopping.add(name)
     cluster.stop(name)
     os.environ["TESSERA_BIN"] = programs
@@ -52,8 +49,7 @@ def whole(cluster, results, when, uploads):
 
 
 def definitions(cluster, results, when):
-    """Each host adds a tag to the namespace that the old release made, and all show the same. Its form changes once all hosts know the
-    commands for that."""
+    """Each host adds a tag to the namespace that the old release made, and all show the same."""
     path, found = f"{DEFINITIONS}/Upgraded", []
     for name in cluster.names():
         with lib.Client(cluster, name, "admin") as client:
@@ -68,21 +64,15 @@ def definitions(cluster, results, when):
     return found[0]
 
 
-def second_disk(cluster, results, old, image):
-    """An old release would take the chunks on a further disk for lost."""
-    disk = os.path.join(cluster.dir, "disk2")
-    os.mkdir(disk)
-    results.check("host2 gets a second disk", cluster.tessera("host2", "disk", "add", disk) is not None)
-    cluster.stop("host2")
-    done = subprocess.run([os.path.join(old, "tesserad"), "--config", cluster.host("host2")["config_file"]],
-                          capture_output=True, timeout=60, check=False)
-    results.equal("the old release refuses its data", done.returncode, 76)
-    cluster.start("host2")
-    cluster.await_ready(60)
-    whole(cluster, results, "after that refusal", [image])
+def flags_are_sent(cluster, results):
+    """host1 is upgraded. The previous release turns features off beside a host whose report lacks their flags."""
+    def lacking():
+        new, old = (next(host["report"] for host in cluster.status("host2")["hosts"] if host["name"] == name) for name in ("host1", "host2"))
+        return [key for key, value in old.items() if value is True and key not in new]
+    results.check("the new host reports each flag of the previous release", lib.wait_until(lambda: not lacking(), 20), str(lacking()))
 
 
-def body(version, old, cluster, results):
+def body(cluster, results):
     with lib.Client(cluster, "host1") as client:
         image = (client.create("before").json()["id"], lib.Body(5, 9 * lib.MIB))
         results.equal("an upload to the old release", client.upload(image[0], image[1]).status, 204)
@@ -93,29 +83,29 @@ def body(version, old, cluster, results):
         for name in cluster.names():
             results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))
             results.equal("and all hosts agree", versions_apart(cluster), [])
-            definitions(cluster, results, f"with a new {name}")
-        time.sleep(2)  # every host hears of it
-        shown = definitions(cluster, results, "with new hosts")
-        results.equal("nothing of them is lost", (len(shown["tags"]), [o["name"] for o in shown["objects"]]), (12, ["kept"]))
-        results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", old))
+            shown = definitions(cluster, results, f"with a new {name}")
+            if name == "host1":
+                flags_are_sent(cluster, results)
+        results.equal("no tag is lost", len(shown["tags"]), cluster.count ** 2)
+        results.equal("and no object", [o["name"] for o in shown["objects"]], ["kept"])
+        results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", release()))
         results.equal("and all hosts agree again", versions_apart(cluster), [])
         config = cluster.host("host1")["config_file"]
-        results.check("an operator learns that it is older", lib.wait_until(lambda: f"host host2 runs version {version}" in subprocess.run(
+        results.check("an operator learns that it is older", lib.wait_until(lambda: f"host host2 runs version {PREVIOUS}" in subprocess.run(
             [os.path.join(lib.BIN, "tessera"), "doctor", "--config", config], stdout=subprocess.PIPE, text=True, check=False).stdout, 20))
         results.check("and forward again", replace_program(cluster, load, "host2", lib.BIN))
-        for name in cluster.names() if version == list(RELEASES)[-1] else []:
-            results.check(f"{name} goes back for good", replace_program(cluster, load, name, old))
+        for name in cluster.names():
+            results.check(f"{name} goes back for good", replace_program(cluster, load, name, release()))
+    results.check("the clients have uploaded meanwhile", load.done)
     results.equal("no request through the other hosts failed", load.errors[:5], [])
     results.equal("and all hosts agree at the end", versions_apart(cluster), [])
     whole(cluster, results, "after the upgrade", [image, *load.done[-50:]])
-    if version in ("0.1.0", "0.2.0"):
-        second_disk(cluster, results, old, image)
 
 
-def upgrade_from(version):
-    os.environ["TESSERA_BIN"] = old = release(version)
-    return lib.run_test(f"upgrade from {version}", functools.partial(body, version, old))
+def upgrade(hosts):
+    os.environ["TESSERA_BIN"] = release()
+    return lib.run_test(f"upgrade of {hosts} hosts", body, hosts=hosts)
 
 
 if __name__ == "__main__":
-    raise SystemExit(max([upgrade_from(version) for version in chosen_releases()]))
+    raise SystemExit(max(upgrade(hosts) for hosts in (2, 3)))

@@ -1,4 +1,4 @@
-"""A cluster of 0.6.0 with a virtual IP is upgraded host by host under load, with three hosts, and with two that fence. A download and an upload
+"""A cluster of the previous release with a virtual IP is upgraded host by host under load, with three hosts, and with two that fence. A download and an upload
 run at the virtual IP through each restart, and must finish. While two hosts run different releases, they must keep the same turns to fence."""
 import contextlib
 import os
@@ -13,13 +13,14 @@ from lib.workload import Load
 
 LONG_ONLY = True
 ALONE = True
+FIRST_TURN_SECONDS = 12
 TURN_SECONDS = 7  # fence_timeout_ms and the margin
 
 
 class Lab(vip_transfers.Lab):
     def form(self):
         for member in self.members:
-            member.programs = releases.release("0.6.0")
+            member.programs = releases.release()
         super().form()
 
 
@@ -43,7 +44,7 @@ def upgrade(lab, results, member):
         results.equal("their uploads are whole", [image for image, body in load.done[-10:] if client.download(image)[:2] != (200, body.sha256)], [])
 
 
-def check_turns(lab, results, first_seconds):
+def check_turns(lab, results):
     """The link breaks. The hook switches nobody off, so both hosts get their turn."""
     def calls(member):
         return vip_transfers.log_of(member).count("fence_hook switches it off")
@@ -57,7 +58,7 @@ def check_turns(lab, results, first_seconds):
     before, began = {member: calls(member) for member in lab.members}, time.monotonic()
     lab.cut(*lab.names())
     for turn, member in enumerate(lab.members):
-        due, took = first_seconds + turn * TURN_SECONDS, seconds_until_call(member)
+        due, took = FIRST_TURN_SECONDS + turn * TURN_SECONDS, seconds_until_call(member)
         results.timely(f"{member.name} fences after {due} s", due <= took < due + 3, f"{took:.1f} s", right=took >= due)
     lab.heal()
     lab.holder()
@@ -69,7 +70,7 @@ def story(lab, results):
     for member in lab.members:
         upgrade(lab, results, member)
         if lab.count == 2:
-            check_turns(lab, results, 12 if member is lab.members[-1] else 4)
+            check_turns(lab, results)
     watch.stop()
     results.equal("two hosts never had the address", watch.both[:3], [])
 

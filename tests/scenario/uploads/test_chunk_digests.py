@@ -1,4 +1,4 @@
-"""Hosts without SHA instructions: they hash in batches, and give pieces digests by chunks if the client and all hosts know them."""
+"""Hosts without SHA instructions: they hash in batches, and give pieces digests by chunks if the client asks for them."""
 import hashlib
 import json
 import os
@@ -7,7 +7,7 @@ import platform
 import subprocess
 
 import lib
-from lib import machines, releases
+from lib import machines
 
 CHUNK, PIECE = 4 * lib.MIB, 32 * lib.MIB
 WITHOUT_SHA = {"OPENSSL_ia32cap": ":~0x20000000"}
@@ -30,8 +30,8 @@ def new_file(site, seed):
     return path, data
 
 
-def form(site, *programs):
-    first, *others = hosts = [site.machine().start(folder, **WITHOUT_SHA) for folder in programs]
+def form(site):
+    first, *others = hosts = [site.machine().start(**WITHOUT_SHA) for _ in range(2)]
     first.must("cluster", "init")
     for host in others:
         host.join(first)
@@ -39,8 +39,8 @@ def form(site, *programs):
     return hosts
 
 
-def run(host, *words, programs=lib.BIN):
-    return subprocess.run([os.path.join(programs, "tessera"), "--socket", host.socket, *words], env={**os.environ, **WITHOUT_SHA},
+def run(host, *words):
+    return subprocess.run([os.path.join(lib.BIN, "tessera"), "--socket", host.socket, *words], env={**os.environ, **WITHOUT_SHA},
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False)
 
 
@@ -57,9 +57,9 @@ def put(host, upload, number, data, digest):
                      {"X-Tessera-Piece": str(number), "X-Tessera-SHA256": digest.hexdigest()}).status
 
 
-def uploads(results, what, host, path, data, programs=lib.BIN):
+def uploads(results, what, host, path, data):
     """Runs the command, and returns the id of its image."""
-    done = run(host, "image", "upload", str(path), "--name", path.stem, "--disk-format", "raw", programs=programs)
+    done = run(host, "image", "upload", str(path), "--name", path.stem, "--disk-format", "raw")
     results.check(f"{what}: the command succeeds", done.returncode == 0, done.stderr if done.returncode else "")
     image = done.stdout.strip()
     results.equal(f"{what}: the image has the file", host.call("GET", f"/v2/images/{image}").json().get("os_hash_value"),
@@ -68,7 +68,7 @@ def uploads(results, what, host, path, data, programs=lib.BIN):
 
 
 def both_digests(site, results):
-    one, two = form(site, lib.BIN, lib.BIN)
+    one, two = form(site)
     results.check("the hosts offer digests by chunks", lib.wait_until(lambda: offer(one) == offer(two) == CHUNK, 60))
     method = json.loads(run(one, "doctor", "--json", "--config", str(one.config)).stdout)["hashing"]
     results.check("the doctor says how the host hashes", method in one.log(), method)
@@ -96,19 +96,7 @@ def both_digests(site, results):
     for words in (("create", backups, "--data", "--init"), ("verify", backups)):
         done = run(one, "backup", *words)
         results.check(f"backup {words[0]} accepts the chunks", done.returncode == 0, done.stderr if done.returncode else "")
-    if lib.LONG:
-        uploads(results, "an older command", one, *new_file(site, 7), programs=releases.release("0.5.0"))
-
-
-def beside_an_older_host(site, results):
-    new, old = form(site, lib.BIN, releases.release("0.5.0"))
-    results.equal("nothing is offered", offer(new), None)
-    results.equal("or granted", begin(new, "asked", 1000, "?chunk_digests=true").get("digest_chunk_bytes"), None)
-    uploads(results, "through the new host", new, *new_file(site, 1))
-    uploads(results, "through the older host", old, *new_file(site, 3))
-    old.stop().start(**WITHOUT_SHA)
-    results.check("the offer begins with its upgrade", lib.wait_until(lambda: offer(new) == CHUNK, 60))
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("chunk_digests", both_digests, *([beside_an_older_host] if lib.LONG else [])))
+    raise SystemExit(machines.run("chunk_digests", both_digests))

@@ -1,4 +1,4 @@
-"""On a slow link the command and the caches send pieces compressed, also through a proxy. Beside 0.9.0 they send what it understands."""
+"""On a slow link the command and the caches send pieces compressed, also through a proxy."""
 import contextlib
 import functools
 import hashlib
@@ -9,7 +9,7 @@ import struct
 import subprocess
 
 import lib
-from lib import MIB, haproxy, machines, netlab, privileges, releases, upload_command
+from lib import MIB, haproxy, machines, netlab, privileges, upload_command
 from lib.compressible import CALM, first_host, metric, new_cache, put, remote
 
 ALONE = True  # a sender that gets no processor rightly sends plain pieces
@@ -31,16 +31,16 @@ def slow_link(*ports):
         netlab.run("tc", "qdisc", "del", "dev", "lo", "root")
 
 
-def by_command(host, programs=lib.BIN):
+def by_command(host):
     def send(data):
         path = pathlib.Path(host.site.dir, lib.new_id())
         path.write_bytes(data)
-        return remote(host, programs, "image", "upload", path, "--disk-format", "raw", "--quiet").decode().strip()
+        return remote(host, lib.BIN, "image", "upload", path, "--disk-format", "raw", "--quiet").decode().strip()
     return send
 
 
-def by_cache(host, programs=lib.BIN):
-    cache = new_cache(host.site, host, programs)
+def by_cache(host):
+    cache = new_cache(host.site, host, lib.BIN)
     return lambda data: put(host, cache, host.create("snapshot"), data)
 
 
@@ -64,25 +64,6 @@ def new_senders(site, results):
         with slow_link(host.ports[0]):
             check_upload(results, f"{name} compresses on a slow link", [host], send, TEXT, (0.25, 0.45))
         check_upload(results, f"{name} sends noise as it is", [host], send, noise, (1, 1.01))
-
-
-def older_senders(site, results):
-    host, older = first_host(site, **SETTINGS), releases.release("0.9.0")
-    check_upload(results, "an older command uploads", [host], by_command(host, older), TEXT, (1, 1.01))
-    check_upload(results, "an older cache uploads", [host], by_cache(host, older), TEXT, (1, 1.01))
-
-
-def older_hosts(site, results):
-    old = first_host(site, releases.release("0.9.0"), **SETTINGS)
-    check_upload(results, "the command sends an older host no records", [old], by_command(old), TEXT, (1, 1.01))
-    check_upload(results, "nor does a cache", [old], by_cache(old), TEXT, (1, 1.01))
-    new = site.machine(**SETTINGS).start()
-    new.join(old)
-    old.settle()
-    check_upload(results, "the command uploads to a mixed cluster", [new, old], by_command(new), TEXT, (0.3, 1.4))
-    for _ in range(2):  # each cache begins its streams at another host
-        check_upload(results, "and so does a cache", [new, old], by_cache(new), TEXT, (0.3, 1.4))
-    results.check("of which one was refused records", any("refused a compressed piece" in cache.log() for cache in site.machines[-2:]))
 
 
 def record(size, encoded=b""):
@@ -145,5 +126,5 @@ if __name__ == "__main__":
     privileges.require("namespaces")
     netlab.unshare_network()
     netlab.run("ip", "link", "set", "lo", "up")
-    raise SystemExit(machines.run("compressed_pieces", bodies, new_senders, older_senders, older_hosts)
+    raise SystemExit(machines.run("compressed_pieces", bodies, new_senders)
                      | lib.run_test("behind a proxy", behind_a_proxy, hosts=1))

@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 import lib
-from lib import file_server, importing, machines, nights, releases, tenants, webhook_receiver
+from lib import file_server, importing, machines, nights, tenants, webhook_receiver
 
 DATA = {"Content-Type": "application/octet-stream"}
 SMALL = bytes(lib.Body(1, 100_000))
@@ -318,30 +318,8 @@ def command_sees_how_it_ends(site, results):
         results.equal("and leaves no record", other.call("GET", f"/v2/images?owner={tenant.project}").json()["images"], [])
 
 
-def beside_older_hosts(site, results):
-    older = releases.release("1.0.0")
-    hosts = site.cluster(3, older, replicas=1, write_replicas=1, **importing.SETTINGS)
-    source, holder, (runner, other) = lone_replica(hosts)
-    code, said = runner.command("image", "copy", source, "--name", "refused")
-    results.check("the command explains the refusal of version 1.0.0", code != 0 and "1.1" in said, said)
-    results.equal("and leaves no record", runner.call("GET", "/v2/images?name=refused").json()["images"], [])
-    runner.stop().start()
-    lib.wait_for(lambda: machines.await_voters(*hosts), 90)
-    made = copy(runner, source)
-    results.check("one new host makes a copy, which the older ones serve", other.serves((made, SMALL)))
-    with HeldCopy(holder, runner, source) as image:
-        runner.kill()
-    check_ends(results, "an older leader hands a copy over, and the older runner fails it", other, image, "does not pass filtering")
-    runner.start()
-    lib.wait_for(lambda: machines.await_voters(*hosts), 90)
-    with HeldCopy(holder, runner, source) as image:
-        runner.kill().start(older)
-    check_ends(results, "so does its own host after going back", other, image, "does not pass filtering")
-    results.check("which serves the finished copy", runner.serves((made, SMALL)))
-
-
 STORIES = (fields_and_properties, cost_and_lifetime, snapshot_that_shares_blocks, rights, only_an_import_takes_the_url, stops_and_crashes,
-           command_sees_how_it_ends, beside_older_hosts)
+           command_sees_how_it_ends)
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("image_copy", *(story for story in STORIES if story.__name__ in sys.argv[1:] or len(sys.argv) == 1)))

@@ -1,11 +1,11 @@
-"""An orderly stop of an import's host does not count as a crash, also beside hosts of version 1.0.0 and after going back to it."""
+"""An orderly stop of an import's host does not count as a crash."""
 import http.server
 import json
 import sys
 import threading
 
 import lib
-from lib import importing, machines, releases
+from lib import importing, machines
 
 DATA = lib.Body("stops", 100_000)
 
@@ -63,17 +63,9 @@ class Import:
         return [key for key in ("imports_starting_again", "imports_failing") if self.image in answer[key]]
 
 
-def comes_back(host, hosts, programs=lib.BIN):
-    host.start(programs)
+def comes_back(host, hosts):
+    host.start()
     lib.wait_for(lambda: machines.await_voters(*hosts), 90)
-
-
-def check_hosts_agree(results, hosts):
-    """The hosts compare the digests of what they have applied, and the leader logs a difference."""
-    hosts[0].settle()
-    status = hosts[0].status()
-    lib.wait_for(lambda: all(host["report"].get("check_index", 0) >= status["applied"] for host in hosts[0].status()["hosts"]), 60, 0.5)
-    results.equal("all hosts have applied the same", [host.name for host in hosts if "STATE_DIVERGED" in host.log()], [])
 
 
 def stops_and_crashes(site, results):
@@ -103,45 +95,7 @@ def restarts(count):
     return story
 
 
-def going_back(site, results):
-    """The host that is away misses the record of a stop, and version 1.0.0 then applies it."""
-    older = releases.release("1.0.0")
-    hosts = first, second, third = site.cluster(3, **SETTINGS)
-    third.stop()
-    lib.wait_for(first.ready, 60)
-    work = Import(site, first)
-    first.stop().start(older)
-    comes_back(third, hosts, older)
-    results.check("the import starts again", work.begins(), work.task()["message"])
-    results.check("and finishes", work.finishes())
-    check_hosts_agree(results, hosts)
-    comes_back(second.stop(), hosts, older)
-    code, said = second.command("backup", "create", f"{site.dir}/backup")
-    results.check("version 1.0.0 makes a backup", code == 0, said)
-    results.check("and has the record of the stop, which it leaves out", lib.wait_until(lambda: "task.stops" in second.log(), 20))
-    results.check("and serves the image", second.serves((work.image, bytes(DATA))))
-
-
-def beside_an_older_host(site, results):
-    older = releases.release("1.0.0")
-    hosts = [site.machine(**SETTINGS).start(programs) for programs in (lib.BIN, lib.BIN, older)]
-    hosts[0].must("cluster", "init")
-    for host in hosts[1:]:
-        host.join(hosts[0])
-    lib.wait_for(lambda: machines.await_voters(*hosts), 90)
-    work = Import(site, hosts[1])
-    comes_back(hosts[1].stop(), hosts)
-    results.check("the import starts again once", work.begins())
-    if hosts[0].status()["leader"] == "host3":
-        hosts[0].call("POST", "/v1/leader/transfer", {"host": "host1"})
-    results.check("ok-to-stop says that it would then fail", lib.wait_until(lambda: work.foreseen() == ["imports_failing"], 30, 0.5))
-    host = work.runner()
-    comes_back(host.stop(), hosts, older if host is hosts[2] else lib.BIN)
-    results.check("and it does, as in version 1.0.0", not work.begins())
-    check_hosts_agree(results, hosts)
-
-
-STORIES = (stops_and_crashes, restarts(1), restarts(2), going_back, beside_an_older_host)
+STORIES = (stops_and_crashes, restarts(1), restarts(2))
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("import_stops", *(story for story in STORIES if story.__name__ in sys.argv[1:] or len(sys.argv) == 1)))

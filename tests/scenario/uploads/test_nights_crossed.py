@@ -1,24 +1,17 @@
-"""Snapshots that share blocks, crossed with tenants, caches, mirrors, orphans, drains, killed hosts, and the programs of 0.7.0.
+"""Snapshots that share blocks, crossed with tenants, caches, mirrors, orphans, drains and killed hosts.
 Arguments choose stories by their names."""
 import contextlib
 import json
-import os
 import pathlib
 import sys
 import threading
-import unittest.mock
 
 import lib
-from lib import caches, machines, mirrors, nights, releases
+from lib import caches, machines, mirrors, nights
 from lib.nights import MIB
 
 LONG_ONLY = True
 CHUNK = "256KiB"
-
-
-def old_programs():
-    """lib.BIN is that of 0.7.0 meanwhile."""
-    return unittest.mock.patch.object(lib, "BIN", releases.release("0.7.0"))
 
 
 def series(server, call, count, kind="qcow2"):
@@ -73,10 +66,8 @@ def tenants(_site, results):
 
 
 def hypervisors(_site, results):
-    with sharing_cluster() as (cluster, admin), caches.Cache(cluster, "new") as new, contextlib.ExitStack() as stack:
+    with sharing_cluster() as (cluster, admin), caches.Cache(cluster, "new") as new:
         server = nights.Server(cluster.dir, 8)
-        with old_programs():
-            old = stack.enter_context(caches.Cache(cluster, "old"))
         with new.client() as client:
             images = series(server, client.call, 2)
             results.check("a snapshot through a cache is mapped", nights.is_mapped(admin.call, images[1][0]))
@@ -85,19 +76,11 @@ def hypervisors(_site, results):
             images += series(server, admin.call, 1)
             results.check("and the next", all_served(client.call, images[2:]))
             results.check("for which it fetches little", nights.counter(admin.call, "peer_bytes_out_total") - before < MIB / 2)
-        with old.client() as client:
-            results.check("an old cache passes them on", all_served(client.call, images))
-        order = nights.operator(cluster)("cache", "warm", images[2][0], "--all", "--wait")
-        results.check("and an order says why it fails there", order[0] != 0 and "too old" in order[1], order[1])
         new.stop()
         results.equal("the new cache's catalog has a new version", json.loads(pathlib.Path(new.data_dir, "cache", "images.json").read_bytes())["version"], 2)
-        for programs, what in ((contextlib.nullcontext(), "a restart"), (old_programs(), "a downgrade")):
-            with programs:
-                new.start()
-            with new.client() as client:
-                results.check(f"it serves the right bytes after {what}", all_served(client.call, images))
-            new.stop()
         new.start()
+        with new.client() as client:
+            results.check("it serves the right bytes after a restart", all_served(client.call, images))
 
 
 def follow(source, target):
@@ -118,15 +101,11 @@ def second_sites(_site, results):
         results.check("the copies are mapped, and have their bytes", all(nights.is_mapped(there.call, i) for i, _ in images) and all_served(there.call, images))
         results.equal("nothing stays in the spool", mirror.spooled(), [])
 
-        for what, options, programs in (("has the setting off", {"on": False}, contextlib.nullcontext),
-                                        ("has other chunks", {"chunk_bytes": "1MiB"}, contextlib.nullcontext), ("runs an old command", {}, old_programs)):
+        for what, options in (("has the setting off", {"on": False}), ("has other chunks", {"chunk_bytes": "1MiB"})):
             with sharing_cluster(**options) as (north, client):
-                with programs():
-                    code = follow(east, north).run()[0]
+                code = follow(east, north).run()[0]
                 results.check(f"a site that {what} gets the plain bytes", code == 0 and all_served(client.call, images) and
                               not any(nights.is_mapped(client.call, image) for image, _ in images))
-        with unittest.mock.patch.dict(os.environ, TESSERA_BIN=releases.release("0.7.0")), sharing_cluster(on=False) as (north, client):
-            results.check("and so does an old site", follow(east, north).run()[0] == 0 and all_served(client.call, images))
 
         results.equal("the second site is promoted", nights.operator(west)("mirror", "promote", "--all", "--yes")[0], 0)
         owner = there.show(images[0][0]).json()["owner"]
@@ -136,29 +115,6 @@ def second_sites(_site, results):
         code, result, err = follow(west, east).run("--adopt")
         results.check("the way back brings its new night", code == 0 and nights.is_mapped(here.call, images[-1][0]) and all_served(here.call, images), f"{result} {err}")
         results.check("and moves little", nights.counter(there.call, "client_bytes_out_total") - before < MIB / 2)
-
-
-def older_releases(site, results):
-    old = releases.release("0.7.0")
-    one, two = site.cluster(2, old, chunk_bytes=CHUNK)
-    one.stop().start().ready()
-    code, said = one.command("config", "set", nights.SETTING, "yes")
-    results.check("the setting is refused while a host is older", code != 0 and "on all hosts" in said, said)
-    two.stop().start().ready()
-    nights.turn_on(one.command)
-    images = series(nights.Server(site.dir, 8), one.call, 2)
-    one.settle()
-    folder = one.backup("backups", "--data", "--init")
-    results.equal("a host cannot go back", two.stop().start(old).process.wait(30), 76)
-    results.check("and still serves the nights", two.start().ready() and all_served(two.call, images))
-    empty = site.machine().start(old)
-    with old_programs():
-        results.check("an old command makes no backup", one.command("backup", "create", f"{site.dir}/old", "--data", "--init")[0] != 0)
-        results.check("extracts nothing", one.command("backup", "extract", folder, images[1][0], f"{site.dir}/out")[0] != 0)
-        results.check("and restores nothing", empty.command("restore", folder)[0] != 0)
-    results.check("nor does a new one, on an old host", empty.command("restore", folder)[0] != 0 and not empty.status())
-    empty.command("cluster", "join", one.must("cluster", "token", "create"))
-    results.check("an old host that joins never serves", lib.wait_until(lambda: empty.process.poll() == 76, 60))
 
 
 def orphans(site, results):
@@ -214,5 +170,5 @@ def moving_hosts(site, results):
 
 
 if __name__ == "__main__":
-    STORIES = (formats, tenants, hypervisors, second_sites, older_releases, orphans, moving_hosts)
+    STORIES = (formats, tenants, hypervisors, second_sites, orphans, moving_hosts)
     raise SystemExit(machines.run("nights_crossed", *(story for story in STORIES if story.__name__ in sys.argv[1:] or not sys.argv[1:])))

@@ -1,7 +1,7 @@
 """The packages, built on Debian 12, in fresh systems of each Debian release with a real systemd: installed, run, upgraded over the data
 and settings of the earlier releases, removed, purged. The .rpm files and the tarball are installed in Debian 12.
 
-TESSERA_PACKAGES=FOLDER takes the packages from there, and TESSERA_OLD_PACKAGES=FOLDER those of version 0.2.0. RELEASES="trixie" runs
+TESSERA_PACKAGES=FOLDER takes the packages from there, and TESSERA_OLD_PACKAGES=FOLDER those of the previous release. RELEASES="trixie" runs
 them only there."""
 import glob
 import hashlib
@@ -15,14 +15,12 @@ import tempfile
 import time
 
 import lib
-from lib import debian, stored
+from lib import debian, releases, stored
 from lib.packaged import CONF, DATA, RELEASES, Service, another, conversion, next_version
-from lib.releases import require_history
 
 LONG_ONLY = True
 SLOW = True
 BUILT_ON = "bookworm"
-SECOND_RELEASE = "2cc6dcd5"
 
 
 def digests(folder):
@@ -58,9 +56,9 @@ def build(results, folder):
         return shutil.copytree(system.path("/first"), folder)
 
 
-def build_second_release(folder):
+def build_previous_release(folder):
     with debian.System(BUILT_ON) as system:
-        return shutil.copytree(build_in(system, SECOND_RELEASE, "old"), folder)
+        return shutil.copytree(build_in(system, releases.RELEASES[releases.PREVIOUS], "old"), folder)
 
 
 # ---- running -----------------------------------------------------------------------------------------
@@ -256,8 +254,8 @@ def cluster_with_image(service):
         "sh", "-c", f"tessera image download kept | cmp - /disk && grep -x 'import_threads = 7' {CONF}", check=False).returncode == 0
 
 
-def second_release(service, old, packages):
-    """A running installation of version 0.2.0 gets the packages."""
+def previous_release(service, old, packages):
+    """A running installation of the previous release gets the packages."""
     system, check = service.system, service.check
     system.install(*glob.glob(f"{old}/*.deb"))
     system.boot()
@@ -265,7 +263,7 @@ def second_release(service, old, packages):
 
     def running():
         return system.run(f"/proc/{service.property('MainPID')}/exe", "--version").stdout
-    check("version 0.2.0 runs from its packages", intact() and " 0.2.0" in running(), running)
+    check("the previous release runs from its packages", intact() and f" {releases.PREVIOUS}" in running(), running)
     system.run(*debian.APT, "install", *system.copy(*packages))
     check("the upgrade restarts it as this version", os.path.basename(packages[0]).split("_")[1] in running(), running)
     check("it has its image and settings, and starts at boot", intact() and service.property("UnitFileState") == "enabled", service.log)
@@ -308,7 +306,7 @@ def tarball(service, folder):
 def other_ways(results, folder, old):
     with debian.System(BUILT_ON) as base:
         base.install("systemd-sysv", "dbus", "curl", "procps", "rpm", "libarchive13", "ca-certificates")
-        for story, *arguments in ((second_release, old, glob.glob(f"{folder}/tessera-[cds]*.deb")), (rpms, folder), (tarball, folder)):
+        for story, *arguments in ((previous_release, old, glob.glob(f"{folder}/tessera-[cds]*.deb")), (rpms, folder), (tarball, folder)):
             with debian.System(BUILT_ON, base) as system:
                 story(Service(system, results), *arguments)
 
@@ -337,7 +335,7 @@ def release_works(results, release, folder):
 
 
 def main():
-    require_history()
+    releases.require_history()
     results = lib.Results("packages")
     missing = debian.unavailable("debootstrap")
     if missing:
@@ -349,7 +347,7 @@ def main():
             for release in os.environ.get("RELEASES", " ".join(RELEASES)).split():
                 results.note(f"{release}: running them")
                 release_works(results, release, folder)
-            other_ways(results, folder, os.environ.get("TESSERA_OLD_PACKAGES") or build_second_release(f"{work}/old"))
+            other_ways(results, folder, os.environ.get("TESSERA_OLD_PACKAGES") or build_previous_release(f"{work}/old"))
         except (lib.ClusterFailure, subprocess.SubprocessError, OSError, KeyError) as error:
             results.check("no exception", False, repr(error))
     return results.close()

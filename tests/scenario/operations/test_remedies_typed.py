@@ -459,6 +459,17 @@ def takeovers(site, results):
     well(results, "after NO_QUORUM", [one], image)
 
 
+def needed_voter(site, results):
+    """A host in maintenance counts as stopped, so the quorum needs the drained one."""
+    one, two, three = site.cluster(3, replicas=1, write_replicas=1)
+    image = two.upload(1)
+    two.must("host", "maintenance", three.name, "on")
+    remedy.follow(site, results, "Remove it while it runs", two.must("drain", one.name, "--yes"), two.name)
+    one.kill()
+    two.must("host", "maintenance", three.name, "off")
+    well(results, "after the removal", [two, three], image)
+
+
 # ---- long work ---------------------------------------------------------------------------------------
 
 def large_upload(host, seed):
@@ -539,7 +550,7 @@ def image_without_owner(cluster, results):
 
 COSTLY = [ways_to_restore, files_and_names, owners_and_modes, authority_expires, joins, tokens, full_cluster, removed_host,
           damaged_files, older_disks, damaged_and_left_behind, restore_page, after_a_restore, two_clusters, recovery_page, takeovers,
-          jobs, interrupted_rebalance, interrupted_verify]
+          needed_voter, jobs, interrupted_rebalance, interrupted_verify]
 
 if __name__ == "__main__":
     raise SystemExit(machines.run("remedies typed", one_host, *(COSTLY if lib.LONG else [])) |

@@ -1,5 +1,5 @@
 """The only voter of two hosts returns after the other one's takeover (docs/two-hosts.md). It rejoins if it has no later changes, and otherwise
-stays off the admin endpoint. LONG=1 adds the other ways in which that ends, Keystone's catalog, and 0.7.0 on either side. The simulator's
+stays off the admin endpoint. LONG=1 adds the other ways in which that ends, and Keystone's catalog. The simulator's
 stories_takeover.c has the virtual IP.
 
 usage: tests/scenario/run superseded -- [STORY...]"""
@@ -8,7 +8,6 @@ import http.client
 import os
 import pathlib
 import signal
-import subprocess
 import sys
 import time
 import types
@@ -17,7 +16,6 @@ import lib
 from lib import caches, compressible, machines, remedy
 from lib.fake_keystone import FakeKeystone
 from lib.pairs import in_step, voters
-from lib.releases import release
 from lib.snapshots import boot, clone_of, roll_back, snapshot
 
 CUT = {"snapshot_entries": 16, "snapshot_trailing": 2}
@@ -56,33 +54,30 @@ def take_over(host):
     return host.upload(10)
 
 
-def superseded(site, programs=lib.BIN, prepare=lambda host: None, **settings):
+def superseded(site, prepare=lambda host: None, **settings):
     """(the old host, the one that took over, an image that only the first has, one that only the second has). The old host is off."""
     old, new = site.cluster(2, **settings)
     in_step(old, new)
     prepare(new.stop())
     own = old.upload(1)
     old.kill()
-    return old, new, own, take_over(new.start(programs))
+    return old, new, own, take_over(new.start())
 
 
 def meet(results, old):
     results.check(f"{old.name} says that it is superseded", lib.wait_until(lambda: is_superseded(old), 30, 0.1), str(split_of(old)))
 
 
-def no_later_changes(site, results, programs=lib.BIN):
+def no_later_changes(site, results):
     old, new = site.cluster(2)
     deleted = old.upload(1)
     in_step(old, new)
-    if programs != lib.BIN:
-        in_step(old, new.stop().start(programs))
     old.must("host", "maintenance", new.name, "on")
     lib.wait_for(lambda: voters(new) == [old.name] and old.status()["applied"] == new.status()["applied"], 30)
     files = open_files(new)
     old.kill()
     image = take_over(new)
-    if programs == lib.BIN:
-        results.equal("the restarts of a takeover leave no file open", open_files(new), files)
+    results.equal("the restarts of a takeover leave no file open", open_files(new), files)
     new.must("host", "maintenance", new.name, "off")
     new.call("DELETE", f"/v2/images/{deleted[0]}")
     results.check("the only voter rejoins by itself", in_step(new, old.start()), str(old.warnings()))
@@ -248,18 +243,14 @@ def removed_each_other_after_takeovers(site, results):
     removed_each_other(site, results, take_over)
 
 
-def replacement_overrides(site, results, programs=lib.BIN):
+def replacement_overrides(site, results):
     old, new = overridden(site, results, choose=lambda old: lib.wait_for(lambda: old.hosts()["host2"]["state"] == "down", 30, 0.2))
-    replacement = site.machine(host_name=new.name).start(programs)
+    replacement = site.machine(host_name=new.name).start()
     results.check("the join has no warning", "superseded" not in replacement.join(old))
     lib.wait_for(lambda: not is_superseded(old), 30, 0.2)
     meet(results, new.start())
     results.check("the chosen side stays one cluster", stays_off(new) and machines.await_voters(old, replacement))
     results.check("the status does not show the record of that", "overridden" not in old.hosts()[new.name])
-
-
-def older_replacement_overrides(site, results):
-    replacement_overrides(site, results, release("0.8.0"))
 
 
 def third_host_joins(site, results):
@@ -441,27 +432,10 @@ def catalog(site, results):
         results.check("the old host leaves it there after a restart", stays_off(old.stop().start()) and endpoint["url"] == urls[new.name])
 
 
-def older_host_takes_over(site, results):
-    no_later_changes(site, results, release("0.7.0"))
-
-
-def older_release_stays_off(site, results):
-    old, new, own, _ = superseded(site, release("0.7.0"))
-    meet(results, old.start())
-    new.kill(), old.stop()
-    done = subprocess.run([os.path.join(release("0.7.0"), "tesserad"), "--config", old.config], stdin=subprocess.DEVNULL, capture_output=True,
-                          timeout=60, check=False)
-    results.equal("0.7.0 refuses the data of a superseded host", done.returncode, 76)
-    results.check("and leaves it as it was", stays_off(old.start()) and is_superseded(old))
-    old.must("host", "remove", new.name, "--yes")
-    lib.wait_for(lambda: holds(old), 30)
-    results.check("it opens the data when that has ended", old.stop().start(release("0.7.0")).ready() and old.serves(own))
-
-
 SHORT = (no_later_changes, later_changes, refuses_users, removal_overrides)
-LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog, older_host_takes_over,
-        older_release_stays_off, overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown, clone_overrides_nothing,
-        removed_each_other, removed_each_other_after_takeovers, replacement_overrides, older_replacement_overrides, third_host_joins,
+LONG = (caches_and_backups, joins_the_other, other_joins, other_is_removed, other_goes_back, recovered_from_the_past, long_ago, catalog,
+        overridden_host_joins, overridden_after_a_removal, overridden_side_has_grown, clone_overrides_nothing,
+        removed_each_other, removed_each_other_after_takeovers, replacement_overrides, third_host_joins,
         clone_of_a_removed_host, clone_of_a_scrapped_host, links)
 
 if __name__ == "__main__":

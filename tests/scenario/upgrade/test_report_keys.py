@@ -12,8 +12,11 @@ DATA = {"Content-Type": "application/octet-stream"}
 def each_key_has_one_writer(_site, results):
     """Most keys appear only during some fault, so this reads the sources."""
     source, writers = pathlib.Path(lib.ROOT, "src"), collections.defaultdict(set)
-    for name, key in re.findall(r'\[((?:ABILITY|VERDICT)_\w+)\] = "(\w+)"', (source / "cluster/members/host_report.c").read_text()):
+    for name, key in re.findall(r'\[(VERDICT_\w+)\] = "(\w+)"', (source / "cluster/members/host_report.c").read_text()):
         writers[key].add(name)
+    flags = re.search(r"flags\[\] = \{(.*?)\}", (source / "cluster/previous_release.c").read_text(), re.S)[1]
+    for key in re.findall(r'"(\w+)"', flags):
+        writers[key].add("the flags for the previous release")
     for path in (path for folder in ("cluster", "host", "daemon") for path in (source / folder).rglob("*.c")):
         text = path.read_text()
         constants = dict(re.findall(r'const char (\w+)\[\] = "(\w+)"', text))

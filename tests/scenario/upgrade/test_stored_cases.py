@@ -84,6 +84,9 @@ def long_certificate(site, results):
 
     _, (host,) = stored.on_machines(site, RELEASE_0_5, "stopped", 1)
     results.check("the certificate of 0.5.0 is too long", span_days() > APPLE_DAYS)
+    # The recording is years old. After such a leap a host keeps its certificate until the clock has been steady for an hour, so skip that hour.
+    known, now = host.data / "hosts.json", int(time.time())
+    known.write_text(json.dumps({**json.loads(known.read_bytes()), "agreed_s": now, "proven_s": now}), encoding="utf-8")
     host.start()
     results.check("the upgraded host gets a shorter one", lib.wait_until(lambda: span_days() < APPLE_DAYS, 30))
 

@@ -20,12 +20,14 @@ endfunction()
 tessera_static(static_LIBUV libuv_a.a libuv1-dev)
 tessera_static(static_JANSSON libjansson.a libjansson-dev)
 tessera_static(static_YAML libyaml.a libyaml-dev)
+tessera_static(static_EXPAT libexpat.a libexpat1-dev)
+tessera_static(static_PCRE2 libpcre2-8.a libpcre2-dev)
 tessera_static(static_PACKERS libz.a zlib1g-dev)
 tessera_static(static_PACKERS liblzma.a liblzma-dev)
 tessera_static(static_PACKERS libzstd.a libzstd-dev)
 tessera_static(static_BZIP2 libbz2.a libbz2-dev)
 tessera_static(static_LMDB liblmdb.a liblmdb-dev)
-foreach(name LIBUV JANSSON YAML PACKERS)
+foreach(name LIBUV JANSSON YAML EXPAT PCRE2 PACKERS)
     set_property(TARGET PkgConfig::${name} PROPERTY INTERFACE_LINK_LIBRARIES ${static_${name}})
 endforeach()
 set(BZIP2_LIBRARY ${static_BZIP2})
@@ -38,7 +40,7 @@ foreach(licence LGPL-3 GPL-3) # libraft's notice refers to files that only Debia
     tessera_notice(${licence} /usr/share/common-licenses/${licence})
 endforeach()
 
-# The system's libcurl and libarchive must call the system's zlib and zstd, and not our copies.
+# The system's libcurl and libarchive must call the system's zlib, zstd and expat, and not our copies.
 target_link_options(tessera_flags INTERFACE -Wl,--exclude-libs,ALL -Wl,--as-needed)
 
 # Debian's libcurl gives its symbols the version CURL_OPENSSL_4, and Rocky's gives them none. A program that asks for no

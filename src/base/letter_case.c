@@ -1,20 +1,12 @@
 #include "tessera/base/letter_case.h"
 
-#include <locale.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <wchar.h>
 #include <wctype.h>
 
+#include "base/unicode_locale.h"
 #include "tessera/base/need.h"
-
-static locale_t unicode;
-
-static void load_unicode(void)
-{
-    unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
-}
 
 /* The characters of @text in one case, or NULL if it is not UTF-8. The way through the capitals
  * joins letters that have two small forms, such as the Greek sigma. */
@@ -35,11 +27,11 @@ static wchar_t *folded(const char *text)
 
 bool letter_case_contains(const char *text, const char *part)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
     if (strcasestr(text, part) != NULL) {
         return true;
     }
-    if (pthread_once(&once, load_unicode) != 0 || unicode == (locale_t)0) {
+    locale_t unicode = unicode_locale();
+    if (unicode == (locale_t)0) {
         return false;
     }
     locale_t before = uselocale(unicode);

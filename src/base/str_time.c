@@ -1,38 +1,13 @@
-/* Times as text. The proleptic Gregorian calendar by arithmetic: no time zone data, no locale. */
+/* Times as text, in the forms of ISO 8601. */
 #include "tessera/base/str.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <time.h>
 
 #include "tessera/base/err.h"
 
-enum { DAY_SECONDS = 86400 };
 static const int64_t second_us = 1000000;
-
-/* Days since 1970-01-01 (years count from March, so that the leap day ends them). */
-static int64_t days_from_date(int64_t year, int64_t month, int64_t day)
-{
-    year -= month <= 2;
-    int64_t era = (year >= 0 ? year : year - 399) / 400;
-    int64_t year_of_era = year - era * 400;
-    int64_t day_of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    int64_t day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    return era * 146097 + day_of_era - 719468;
-}
-
-static void date_from_days(int64_t days, int *year, int *month, int *day)
-{
-    days += 719468;
-    int64_t era = (days >= 0 ? days : days - 146096) / 146097;
-    int64_t day_of_era = days - era * 146097;
-    int64_t year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36524 - day_of_era / 146096) / 365;
-    int64_t day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    int64_t shifted = (5 * day_of_year + 2) / 153;
-    *day = (int)(day_of_year - (153 * shifted + 2) / 5 + 1);
-    *month = (int)(shifted < 10 ? shifted + 3 : shifted - 9);
-    *year = (int)(year_of_era + era * 400 + (*month <= 2));
-}
 
 static int format(int64_t us, char out[TIME_TEXT], int *micros)
 {
@@ -41,21 +16,17 @@ static int format(int64_t us, char out[TIME_TEXT], int *micros)
         rest += second_us;
         seconds--;
     }
-    int64_t days = seconds / DAY_SECONDS, of_day = seconds % DAY_SECONDS;
-    if (of_day < 0) {
-        of_day += DAY_SECONDS;
-        days--;
-    }
-    int year, month, day;
-    date_from_days(days, &year, &month, &day);
+    struct tm tm = {0};
+    (void)gmtime_r(&(time_t){seconds}, &tm); /* the year of any @us fits an int */
+    int year = tm.tm_year + 1900;
     *micros = (int)rest;
     if (year < 0 || year > 9999) { /* not representable: say so instead of overflowing the text */
         *micros = 0;
         return snprintf(out, TIME_TEXT, "%s",
                         year < 0 ? "0000-01-01T00:00:00" : "9999-12-31T23:59:59");
     }
-    return snprintf(out, TIME_TEXT, "%04d-%02d-%02dT%02d:%02d:%02d", year, month, day,
-                    (int)(of_day / 3600), (int)(of_day / 60 % 60), (int)(of_day % 60));
+    return snprintf(out, TIME_TEXT, "%04d-%02d-%02dT%02d:%02d:%02d", year, tm.tm_mon + 1,
+                    tm.tm_mday, tm.tm_hour, tm.tm_min, tm.tm_sec);
 }
 
 void time_format_seconds(int64_t us, char out[TIME_TEXT])
@@ -107,7 +78,7 @@ static bool take_pair(const char **p, bool short_too, int64_t *out)
 }
 
 /* YYYY, YYYY-MM, YYYY-MM-DD, YYYYMMDD; with dashes also M and D */
-static bool take_date(const char **p, int64_t *days)
+static bool take_date(const char **p, int64_t *seconds)
 {
     int64_t year, month = 1, day = 1;
     if (!take(p, 4, &year) || year < 1) {
@@ -126,14 +97,9 @@ static bool take_date(const char **p, int64_t *days)
             return false; /* YYYYMM could be YYMMDD */
         }
     }
-    static const int month_days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    bool leap = (year % 4 == 0 && year % 100 != 0) || year % 400 == 0;
-    if (month < 1 || month > 12 || day < 1 ||
-        day > month_days[month - 1] + (month == 2 && leap ? 1 : 0)) {
-        return false;
-    }
-    *days = days_from_date(year, month, day);
-    return true;
+    struct tm tm = {.tm_year = (int)year - 1900, .tm_mon = (int)month - 1, .tm_mday = (int)day};
+    *seconds = timegm(&tm); /* which moves a date that does not exist into another month */
+    return tm.tm_mon == month - 1 && tm.tm_mday == day;
 }
 
 /* ".123" or ",123": any number of digits, those beyond microseconds dropped. */
@@ -206,8 +172,8 @@ static bool take_zone(const char **p, int64_t *us)
 int time_parse(const char *text, int64_t *us_out)
 {
     const char *p = text;
-    int64_t days, clock_us = 0, zone_us = 0;
-    if (!take_date(&p, &days)) {
+    int64_t midnight, clock_us = 0, zone_us = 0;
+    if (!take_date(&p, &midnight)) {
         return TSR_EINVAL;
     }
     if (*p != 0) {
@@ -221,6 +187,6 @@ int time_parse(const char *text, int64_t *us_out)
     if (*p != 0) {
         return TSR_EINVAL;
     }
-    *us_out = days * DAY_SECONDS * second_us + clock_us - zone_us;
+    *us_out = midnight * second_us + clock_us - zone_us;
     return 0;
 }

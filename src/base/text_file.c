@@ -11,29 +11,6 @@ static const char spaces[] = " \t\v\f";
 
 /* --- the whole text ------------------------------------------------------------------------- */
 
-/* The encoding if it uses more than one byte for each letter, else NULL. Editors begin such a file
- * with a mark; without one, every other byte of the first letters is 0. */
-static const char *wide_encoding(const char *text, size_t size)
-{
-    static const struct {
-        const char *start, *name;
-        size_t size;
-    } marks[] = {
-        {"\xff\xfe\0\0", "UTF-32", 4},
-        {"\0\0\xfe\xff", "UTF-32", 4},
-        {"\xff\xfe", "UTF-16", 2},
-        {"\xfe\xff", "UTF-16", 2},
-    };
-    for (size_t i = 0; i < array_len(marks); i++) {
-        if (size >= marks[i].size && memcmp(text, marks[i].start, marks[i].size) == 0) {
-            return marks[i].name;
-        }
-    }
-    bool low = size >= 4 && text[0] != 0 && text[1] == 0 && text[2] != 0 && text[3] == 0;
-    bool high = size >= 4 && text[0] == 0 && text[1] != 0 && text[2] == 0 && text[3] != 0;
-    return low || high ? "UTF-16" : NULL;
-}
-
 /* The size of the character at @text; 0: this is not UTF-8. */
 static size_t character(const char *text, size_t left)
 {
@@ -63,10 +40,6 @@ static const char *plain(const char *text, size_t size)
 
 int text_clean(char *text, size_t size, enum text_kind kind, struct err *err)
 {
-    const char *wide = wide_encoding(text, size);
-    if (wide != NULL) {
-        return err_set(err, TSR_EINVAL, "the file is %s: save it as UTF-8", wide);
-    }
     unsigned line = 1;
     size_t to = 0, n;
     for (size_t at = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0; at < size;
@@ -78,7 +51,8 @@ int text_clean(char *text, size_t size, enum text_kind kind, struct err *err)
                            (unsigned char)text[at]);
         }
         if (text[at] == 0) {
-            return err_set(err, TSR_EINVAL, "line %u: a 0 byte: this is not a text file", line);
+            return err_set(err, TSR_EINVAL, "line %u: a 0 byte: save the file as text in UTF-8",
+                           line);
         }
         if (text[at] == '\r') { /* Windows ends lines with "\r\n", old programs with "\r" alone */
             n += at + 1 < size && text[at + 1] == '\n';
@@ -98,10 +72,6 @@ int text_clean(char *text, size_t size, enum text_kind kind, struct err *err)
 
 int text_secret(char *text, size_t size, struct err *err)
 {
-    const char *wide = wide_encoding(text, size);
-    if (wide != NULL) {
-        return err_set(err, TSR_EINVAL, "the file is %s: save it as UTF-8", wide);
-    }
     size_t line = 0;
     while (line < size && text[line] != '\n' && text[line] != '\r') {
         line++;

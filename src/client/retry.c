@@ -5,8 +5,9 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/backoff.h"
-#include "tessera/model/reason.h"
 #include "tessera/base/str.h"
+#include "tessera/http/date.h"
+#include "tessera/model/reason.h"
 #include "tessera/sys/clock.h"
 
 enum { UNLIMITED = INT_MAX, ASKED_MAX_S = 300 };
@@ -102,13 +103,13 @@ static const struct rule *rule_for(enum retry_policy policy, int status,
     return NULL;
 }
 
-static time_t date_in(const struct http_client_reply *reply, const char *header, time_t otherwise)
+static int64_t date_in(const struct http_client_reply *reply, const char *header, int64_t otherwise)
 {
     char text[64];
-    struct tm date = {0};
-    bool valid = http_client_header(reply, header, text, sizeof(text)) &&
-                 strptime(text, "%a, %d %b %Y %H:%M:%S GMT", &date) != NULL;
-    return valid ? timegm(&date) : otherwise;
+    int64_t seconds;
+    bool valid =
+        http_client_header(reply, header, text, sizeof(text)) && http_date_parse(text, &seconds);
+    return valid ? seconds : otherwise;
 }
 
 /* Retry-After has seconds, or a date on the server's clock (RFC 9110 section 10.2.3). */
@@ -120,7 +121,7 @@ static int64_t seconds_asked(const struct http_client_reply *reply)
         str_to_i64(text, 0, INT64_MAX, &seconds) == 0) {
         return seconds;
     }
-    time_t now = date_in(reply, "Date", time(NULL));
+    int64_t now = date_in(reply, "Date", time(NULL));
     return date_in(reply, "Retry-After", now) - now;
 }
 

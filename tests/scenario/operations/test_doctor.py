@@ -93,7 +93,7 @@ def edited(results, tessera, folder):
     path = os.path.join(folder, "image.json")
     with open(path, encoding="utf-8") as f:
         record = f.read()
-    for what, text, encoding, reason in (("in UTF-16", record, "utf-16", "save it as UTF-8"), ("in an old code page", record, "cp1252", "is not UTF-8"),
+    for what, text, encoding, reason in (("in UTF-16", record, "utf-16", "save the file as UTF-8"), ("in an old code page", record, "cp1252", "is not UTF-8"),
                                          ("with a comma too many", record.rstrip()[:-1] + ",}", "utf-8", "not JSON: line"),
                                          ("with a byte-order mark", record, "utf-8-sig", "already exists")):
         with open(path, "w", encoding=encoding) as f:

@@ -43,7 +43,7 @@ static void marks_and_line_ends_go(void **state)
     check_str(out, "");
 }
 
-static void other_encodings_are_refused_by_name(void **state)
+static void other_encodings_are_refused_with_what_to_do(void **state)
 {
     (void)state;
     char out[ROOM];
@@ -51,17 +51,17 @@ static void other_encodings_are_refused_by_name(void **state)
                      "a\0b\0",
                      TEXT_LINES, out),
                TSR_EINVAL);
-    check_str(why.msg, "the file is UTF-16: save it as UTF-8");
+    check_str(why.msg, "line 1: byte 0xFF is not UTF-8: save the file as UTF-8");
     check_code(CLEAN("a\0b\0c\0", TEXT_SECRET, out), TSR_EINVAL);
-    check_str(why.msg, "the file is UTF-16: save it as UTF-8");
+    check_str(why.msg, "line 1: a 0 byte: save the file as text in UTF-8");
     check_code(CLEAN("\0a\0b", TEXT_LINES, out), TSR_EINVAL);
-    check_str(why.msg, "the file is UTF-16: save it as UTF-8");
+    check_str(why.msg, "line 1: a 0 byte: save the file as text in UTF-8");
     check_code(CLEAN("\xff\xfe\0\0a\0\0\0", TEXT_LINES, out), TSR_EINVAL);
-    check_str(why.msg, "the file is UTF-32: save it as UTF-8");
+    check_str(why.msg, "line 1: byte 0xFF is not UTF-8: save the file as UTF-8");
     check_code(CLEAN("a\r\ncaf\xe9", TEXT_LINES, out), TSR_EINVAL);
     check_str(why.msg, "line 2: byte 0xE9 is not UTF-8: save the file as UTF-8");
     check_code(CLEAN("abcd\0e", TEXT_LINES, out), TSR_EINVAL);
-    check_str(why.msg, "line 1: a 0 byte: this is not a text file");
+    check_str(why.msg, "line 1: a 0 byte: save the file as text in UTF-8");
 }
 
 static void a_secret_is_the_first_line(void **state)
@@ -204,7 +204,7 @@ static void it_reads_the_same_however_it_was_saved(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(marks_and_line_ends_go),
-          cmocka_unit_test(other_encodings_are_refused_by_name),
+          cmocka_unit_test(other_encodings_are_refused_with_what_to_do),
           cmocka_unit_test(a_secret_is_the_first_line),
           cmocka_unit_test(a_value_has_neither_comment_nor_quotes),
           cmocka_unit_test(a_list_has_neither_in_its_items),

@@ -86,5 +86,18 @@ static void each_part_of_a_time_has_bounds(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(each_day_of_a_year_has_its_date),
+static void times_beyond_four_digits_become_the_limits(void **state)
+{
+    (void)state;
+    char text[TIME_TEXT];
+    time_format_micros(INT64_MAX, text);
+    check_str(text, "9999-12-31T23:59:59.000000Z");
+    time_format_micros(INT64_MIN, text);
+    check_str(text, "0000-01-01T00:00:00.000000Z");
+    time_format_micros(-1, text);
+    check_str(text, "1969-12-31T23:59:59.999999Z");
+}
+
+TEST_MAIN(cmocka_unit_test(times_beyond_four_digits_become_the_limits),
+          cmocka_unit_test(each_day_of_a_year_has_its_date),
           cmocka_unit_test(each_part_of_a_time_has_bounds))

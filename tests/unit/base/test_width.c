@@ -19,6 +19,8 @@ static void text_takes_as_many_columns_as_a_terminal_gives_it(void **state)
         {"\xe6\x97\xa5\xe6\x9c\xac\xe8\xaa\x9e", 6}, /* three ideographs */
         {"\xf0\x9f\x90\xa7 tux", 6},                 /* a penguin */
         {"\xff\xfe\xfd", 3},                         /* no UTF-8 */
+        {"\xf0\x9f\x9f\xa2", 2},                     /* a green circle */
+        {"a\x01\xf4\x8f\xbf\xbf", 3}, /* a control character, and no character at all */
         {"\xd0\x9e\xd0\xb1\xd1\x80\xd0\xb0\xd0\xb7", 5},
     };
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {

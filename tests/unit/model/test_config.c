@@ -181,7 +181,7 @@ static void what_cannot_be_read_is_refused_by_name(void **state)
 {
     (void)state;
     check_refused("zone = caf\xe9\n", "line 1: byte 0xE9 is not UTF-8: save the file as UTF-8");
-    check_refused("\xff\xfez", "the file is UTF-16: save it as UTF-8");
+    check_refused("\xff\xfez", "line 1: byte 0xFF is not UTF-8: save the file as UTF-8");
     check_refused("zone = \"a\n", "line 1: zone: the quote before a is not closed");
     check_refused("import_hosts_denied = \"a, b\" c\n", "a quote encloses one item");
     check_refused("import_hosts_denied = a\n  regoin = West\n", "line 2: regoin: no such setting");

@@ -373,6 +373,7 @@ void contents_free(struct contents *c)
     (void)sums_end(&c->disk.joining);
     (void)sums_end(&c->disk.unpacking);
     inspect_free(c->disk.inspect);
+    ovf_free(&c->ovf);
     ova_manifest_free(&c->manifest);
     free(c->members);
 }

@@ -64,13 +64,15 @@ static void take_file(struct ovf *o, struct xml *x)
         return;
     }
     struct ovf_file *file = &o->files[o->file_count++];
-    char_auto_t *href = strdup(xml_attribute(x, "href"));
+    char bytes[XML_PIECE];
+    const char *text = xml_attribute(x, "href");
+    char_auto_t *href = strdup(xml_as_written(x, text, bytes) ? bytes : text);
     if (href == NULL || href[0] == 0) {
         refuse(o, href == NULL ? "there is no memory for its descriptor"
                                : "its descriptor has a file without a name");
         return;
     }
-    file->href = name_from(o->path, href);
+    file->href = name_from(o->path, text);
     if (percent_decode(href, strlen(href), false, href) > 0) {
         file->decoded = name_from(o->path, href);
     }
@@ -318,8 +320,10 @@ void ovf_write(struct ovf *o, const void *data, size_t size)
 
 void ovf_end(struct ovf *o)
 {
-    if (!xml_end(&o->xml)) {
-        refuse(o, "its descriptor is not a whole XML document");
+    const char *malformed = xml_end(&o->xml);
+    if (malformed != NULL && o->trouble == NULL) {
+        (void)snprintf(o->xml_trouble, sizeof(o->xml_trouble), "its descriptor %s", malformed);
+        refuse(o, o->xml_trouble);
     }
     if (o->hardware.overflowed) {
         refuse(o, too_many);
@@ -331,4 +335,9 @@ void ovf_end(struct ovf *o)
     (void)find_boot_disk(o, 0);
     merge_disk(o, &o->unnamed,
                &(struct ovf_disk){.boots = true, .machine = o->hardware.machines[0]});
+}
+
+void ovf_free(struct ovf *o)
+{
+    xml_free(&o->xml);
 }

@@ -1,6 +1,6 @@
 /* What the descriptors of an appliance say (OVF, DMTF DSP0243): its files, which of them are disks,
  * and the machines that boot from them. Some vendors add a descriptor for each hypervisor, so
- * several add up, and all must hold. Pure. */
+ * several add up, and all must hold. */
 #ifndef ARCHIVE_OVF_H
 #define ARCHIVE_OVF_H
 
@@ -10,7 +10,10 @@
 enum { OVF_FILES_MAX = 256 };
 
 struct ovf_file {
-    struct name href, decoded; /* as it is written, and without the escapes of a URL */
+    struct name href; /* in UTF-8 */
+    /* Without the escapes of a URL, and in the descriptor's encoding, which the program that packed
+     * the archive may also have used for its names. */
+    struct name decoded;
     struct name id;
     int64_t size, chunk_size; /* -1: not given */
     char compression[16];     /* "": none */
@@ -43,6 +46,7 @@ struct ovf {
     struct ovf_disk disks[OVF_FILES_MAX]; /* the first one boots */
     struct ovf_disk unnamed; /* without a file: what descriptors say that list no disk */
     const char *trouble;     /* why the archive must be refused, or NULL */
+    char xml_trouble[XML_TROUBLE_MAX + 16]; /* `trouble` may point here */
 
     /* of the descriptor that is being read */
     const char *path;
@@ -58,6 +62,8 @@ struct ovf {
 void ovf_begin(struct ovf *o, const char *path);
 void ovf_write(struct ovf *o, const void *data, size_t size);
 void ovf_end(struct ovf *o);
+/* Abandons a descriptor that has begun and not ended, if there is one. */
+void ovf_free(struct ovf *o);
 enum likeness ovf_likeness(const struct ovf_file *file, const struct name *name);
 /* The disk whose file is most like @name, or NULL. */
 const struct ovf_disk *ovf_disk_named(const struct ovf *o, const struct name *name);

@@ -103,8 +103,6 @@ void ovf_hardware_open(struct ovf_hardware *h, const char *element, struct xml *
         h->item = (struct ovf_item){.machine = h->machine};
     } else if (is(element, "Property")) {
         m->extras |= EXTRA_SETTINGS;
-    } else if (x->tag_cut) {
-        return;
     } else if (is_system_section(element, x)) {
         m->cim_system = strtol(xml_attribute(x, "id"), NULL, 10);
         (void)str_copy(m->system, sizeof(m->system), xml_attribute(x, "osType"));

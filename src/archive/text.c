@@ -36,7 +36,7 @@ static void put_unit(struct text *t, uint32_t c)
 
 static void take_byte(struct text *t, uint8_t byte)
 {
-    if (t->encoding == TEXT_BYTES) {
+    if (t->encoding == TEXT_BYTES || t->encoding == TEXT_UTF8) {
         put(t, byte);
     } else if (t->held_count == 0) {
         t->held[t->held_count++] = byte;
@@ -56,8 +56,9 @@ static void decide(struct text *t)
     t->encoding = count < 2                                          ? TEXT_BYTES
                   : head[0] == 0 || memcmp(head, "\xfe\xff", 2) == 0 ? TEXT_BIG
                   : head[1] == 0 || memcmp(head, "\xff\xfe", 2) == 0 ? TEXT_LITTLE
+                  : memcmp(head, "\xef\xbb\xbf", 3) == 0             ? TEXT_UTF8
                                                                      : TEXT_BYTES;
-    for (size_t n = 0; n < count && memcmp(head, "\xef\xbb\xbf", 3) != 0; n++) {
+    for (size_t n = 0; n < count && t->encoding != TEXT_UTF8; n++) {
         take_byte(t, head[n]);
     }
 }

@@ -10,7 +10,8 @@
 struct text {
     void (*take)(void *arg, char c); /* never gets a 0 */
     void *arg;
-    enum { TEXT_UNKNOWN, TEXT_BYTES, TEXT_LITTLE, TEXT_BIG } encoding;
+    /* TEXT_BYTES: nothing shows the encoding. TEXT_UTF8: it began with that mark. */
+    enum { TEXT_UNKNOWN, TEXT_BYTES, TEXT_UTF8, TEXT_LITTLE, TEXT_BIG } encoding;
     uint8_t held[3];
     size_t held_count;
     uint32_t surrogate;

@@ -1,14 +1,17 @@
-/* Reports the elements of an XML document while it streams by, in bounded memory and linear time.
- * Names lose their prefixes. A document that defines entities is refused, and nothing outside the
- * document is read. Pure. */
+/* Reports the elements of an XML document while it streams by, in bounded memory. Names lose their
+ * prefixes, which need not be declared. A document that defines entities or refers to a document
+ * type outside itself is refused.
+ *
+ * Lifetime: xml_begin, xml_write, and then xml_end or xml_free. */
 #ifndef ARCHIVE_XML_H
 #define ARCHIVE_XML_H
 
+#include <iconv.h>
 #include <stdbool.h>
 
 #include "archive/text.h"
 
-enum { XML_TAG_MAX = 1 << 16, XML_TEXT_MAX = 128 };
+enum { XML_PIECE = 1024, XML_TEXT_MAX = 128, XML_TROUBLE_MAX = 200 };
 
 struct xml;
 /* @text: the beginning of the element's text, if it has no children. */
@@ -21,19 +24,29 @@ struct xml_events {
 struct xml {
     struct xml_events events;
     struct text input;
-    enum { XML_TEXT, XML_TAG, XML_COMMENT, XML_CDATA, XML_INSTRUCTION } state;
-    char quote, recent[2]; /* the newest character is last */
-    size_t depth, roots, tag_size, text_size, attributes_at;
-    bool malformed, tag_cut;
-    char tag[XML_TAG_MAX], value[XML_TAG_MAX], text[XML_TEXT_MAX];
+    struct XML_ParserStruct *parser;
+    size_t allocated;   /* by the parser, in all */
+    size_t blank_lines; /* before the document, which the parser does not see */
+    enum { XML_BEFORE, XML_IN_FIRST_TAG, XML_REST } place;
+    char encoding[48]; /* the declared one if it needs converting, or "" */
+    iconv_t converter; /* NULL if none is needed, or the system has none */
+    const char **attributes;
+    size_t piece_size, text_size;
+    char piece[XML_PIECE], text[XML_TEXT_MAX];
+    char trouble[XML_TROUBLE_MAX];
 };
 
 void xml_begin(struct xml *x, struct xml_events events);
 void xml_write(struct xml *x, const void *data, size_t size);
-/* Whether the document was whole: it has one root, and every element is closed. */
-bool xml_end(struct xml *x);
-/* Inside on_open: the value, which lasts until the next call, or "". If the tag was too long to
- * find it, the document counts as malformed. */
+/* NULL if the document was whole and well-formed. Otherwise what is wrong with it, as the rest of a
+ * sentence about it, which lasts until the next xml_begin. */
+const char *xml_end(struct xml *x);
+/* Abandons the document. @x may also be zeros, or have ended. */
+void xml_free(struct xml *x);
+/* Inside on_open: the value in UTF-8, or "". */
 const char *xml_attribute(struct xml *x, const char *name);
+/* Inside on_open: turns a short @value back into the bytes of the document's own encoding. False if
+ * that is Unicode, or if they do not fit. */
+bool xml_as_written(const struct xml *x, const char *value, char out[XML_PIECE]);
 
 #endif

@@ -37,7 +37,9 @@ static json_t *properties_of(const struct ovf_disk *disk)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct ovf *a = read_in_pieces(data, size, size), *b = read_in_pieces(data, size, 1 + size % 5);
-    fuzz_check(a->trouble == b->trouble && a->file_count == b->file_count);
+    fuzz_check((a->trouble == NULL) == (b->trouble == NULL) && a->file_count == b->file_count);
+    fuzz_check(a->trouble == NULL || strcmp(a->trouble, b->trouble) == 0);
+    fuzz_check(a->trouble == NULL || utf8_valid(a->trouble, strlen(a->trouble)));
     fuzz_check(a->disk_count == b->disk_count && a->disk_count <= a->file_count);
     fuzz_check(a->disk_count == 0 || a->disks[0].boots);
     for (size_t n = 0; n < a->disk_count; n++) {
@@ -53,6 +55,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         fuzz_check(file->size == b->files[n].size && file->size >= -1 && file->chunk_size >= -1);
         fuzz_check(utf8_valid(file->href.shown, strlen(file->href.shown)));
     }
+    ovf_begin(a, "vm/b.ovf"); /* an upload that breaks off leaks nothing */
+    ovf_write(a, data, size / 2);
+    ovf_free(a);
     free(a);
     free(b);
     struct extents e = extents_read("vm/a.vmdk", (const char *)data, size);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "identity/rule.h"
-#include "identity/rules_file.h"
+#include "identity/rules_yaml.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -256,33 +256,6 @@ static int read_json(struct policy_rules *r, const char *text, size_t size, stru
     return 0;
 }
 
-static void clear(struct policy_rules *r)
-{
-    for (size_t i = 0; i < r->count; i++) {
-        free(r->items[i].name);
-        free(r->items[i].text);
-        rule_free(&r->items[i].tree);
-    }
-    r->count = 0;
-}
-
-/* If neither reader accepts the file, the one that got further knows what is wrong. */
-static int read_yaml(struct policy_rules *r, char *text, struct err *err)
-{
-    const struct rules_sink sink = {add, r};
-    struct err why = {0}, why_lines = {0};
-    int rv = rules_yaml_read(&sink, text, &why);
-    if (rv == TSR_EINVAL) {
-        size_t understood = r->count;
-        clear(r);
-        rv = rules_lines_read(&sink, text, &why_lines);
-        if (rv != TSR_EINVAL || r->count > understood) {
-            why = why_lines;
-        }
-    }
-    return rv == 0 ? 0 : err_set(err, rv, "%s", why.msg);
-}
-
 /* No rule may refer to itself, even through others, or to a rule that does not exist. */
 static int check_circle(struct policy_rules *r, struct named_rule *rule, struct err *err)
 {
@@ -333,7 +306,8 @@ int policy_rules_parse(const char *text, size_t size, struct policy_rules **out,
     memcpy(copy, text, size);
     int rv = text_clean(copy, size, TEXT_LINES, err);
     if (rv == 0) {
-        rv = begins_as_json(copy) ? read_json(r, copy, strlen(copy), err) : read_yaml(r, copy, err);
+        rv = begins_as_json(copy) ? read_json(r, copy, strlen(copy), err)
+                                  : rules_yaml_read(&(struct rules_sink){add, r}, copy, err);
     }
     for (size_t i = 0; rv == 0 && i < r->count; i++) {
         rv = check_circle(r, &r->items[i], err);
@@ -348,8 +322,10 @@ int policy_rules_parse(const char *text, size_t size, struct policy_rules **out,
 
 void policy_rules_free(struct policy_rules *r)
 {
-    if (r != NULL) {
-        clear(r);
+    for (size_t i = 0; r != NULL && i < r->count; i++) {
+        free(r->items[i].name);
+        free(r->items[i].text);
+        rule_free(&r->items[i].tree);
     }
     free(r);
 }

@@ -1,20 +1,18 @@
 /* A file of protected properties: which roles or rules may create, read, update, delete them. */
 #include <ctype.h>
-#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "identity/rule.h"
-#include "tessera/base/expression.h"
+#include "tessera/base/pattern.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
 
 enum { SECTIONS_MAX = 128, LINE_SIZE = 2048 };
 
 struct section {
-    regex_t expression;
-    bool compiled;
+    struct pattern *expression;
     char *text; /* of the expression, as it was written */
     char *who[PROPERTY_ACTS];
     struct rule_tree rule[PROPERTY_ACTS]; /* policies */
@@ -82,9 +80,12 @@ bool property_allowed(const struct property_rules *rules, enum property_act act,
     }
     for (size_t i = 0; i < rules->count; i++) {
         const struct section *s = &rules->items[i];
-        regmatch_t match;
-        if (regexec(&s->expression, name, 1, &match, 0) != 0 || match.rm_so != 0) {
+        enum pattern_result result = pattern_search(s->expression, name);
+        if (result == PATTERN_ABSENT) {
             continue;
+        }
+        if (result == PATTERN_UNDECIDED) { /* a later section might allow what this one forbids */
+            return false;
         }
         return rules->policies
                    ? rule_ask(&s->rule[act], policy_rules_named, rules->rules, caller, image)
@@ -128,10 +129,10 @@ void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb te
     for (size_t i = 0; rules != NULL && i < rules->count; i++) {
         const struct section *s = &rules->items[i];
         char text[RULE_DOUBT_SIZE];
-        if (expression_floats(s->text)) {
+        if (pattern_floats(s->expression)) {
             (void)snprintf(text, sizeof(text),
-                           "[%.80s] applies to names that begin with it, while Glance finds it "
-                           "anywhere in a name: write [.*(%.80s)] for that, or else [^(%.80s)]",
+                           "[%.80s] is found anywhere in a name, as in Glance: write [^(%.80s)] if "
+                           "you mean only the names that begin with it, or else [.*(%.80s)]",
                            s->text, s->text, s->text);
             tell(arg, text);
         }
@@ -143,8 +144,21 @@ void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb te
 
 /* --- reading -------------------------------------------------------------------------------- */
 
+/* Only a # behind a closing bracket and a blank begins a comment, since expressions may have one.
+ */
+static void cut_comment(char *line)
+{
+    for (char *at = strchr(line, ']'); at != NULL; at = strchr(at + 1, ']')) {
+        size_t blanks = strspn(at + 1, " \t");
+        if (blanks > 0 && at[1 + blanks] == '#') {
+            at[1] = '\0';
+        }
+    }
+}
+
 static int section_begin(struct property_rules *r, char *line, struct err *err)
 {
+    cut_comment(line);
     size_t n = strlen(line);
     if (n < 3 || line[n - 1] != ']' || r->count == SECTIONS_MAX) {
         return err_set(err, TSR_EINVAL,
@@ -152,16 +166,11 @@ static int section_begin(struct property_rules *r, char *line, struct err *err)
     }
     line[n - 1] = '\0';
     struct section *s = &r->items[r->count++];
-    char posix[2 * LINE_SIZE], anchored[2 * LINE_SIZE + 8];
     struct err why = {0};
-    if (expression_posix(line + 1, posix, sizeof(posix), &why) != 0) {
-        return err_set(err, TSR_EINVAL, "%.80s: %.120s", line + 1, why.msg);
+    int rv = pattern_compile(line + 1, &s->expression, &why);
+    if (rv != 0) {
+        return err_set(err, rv, "%.80s: %.120s", line + 1, why.msg);
     }
-    (void)snprintf(anchored, sizeof(anchored), "^(%s)", posix);
-    if (regcomp(&s->expression, anchored, REG_EXTENDED) != 0) {
-        return err_set(err, TSR_EINVAL, "%.80s is not a regular expression", line + 1);
-    }
-    s->compiled = true;
     s->text = strdup(line + 1);
     return s->text != NULL ? 0 : err_set(err, TSR_ENOMEM, "out of memory");
 }
@@ -281,9 +290,7 @@ void property_rules_free(struct property_rules *r)
 {
     for (size_t i = 0; r != NULL && i < r->count; i++) {
         struct section *s = &r->items[i];
-        if (s->compiled) {
-            regfree(&s->expression);
-        }
+        pattern_free(s->expression);
         free(s->text);
         for (int act = 0; act < PROPERTY_ACTS; act++) {
             free(s->who[act]);

@@ -36,7 +36,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         json_decref(reach);
     }
     for (int act = 0; properties != NULL && act < PROPERTY_ACTS; act++) {
-        (void)property_allowed(properties, (enum property_act)act, "name", &caller, image);
+        static const char *const names[PROPERTY_ACTS] = {
+            "name", "", "größe_🐧\n", "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-"};
+        (void)property_allowed(properties, (enum property_act)act, names[act], &caller, image);
+        fuzz_check(!property_allowed(properties, (enum property_act)act, "\xff", &caller, image));
     }
     policy_rules_doubts(rules, doubt, NULL);
     property_rules_doubts(properties, doubt, NULL);

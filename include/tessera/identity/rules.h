@@ -42,9 +42,9 @@ enum property_act {
 struct property_rules;
 /* @text has sections [regular expression] with the lines create, read, update, delete = WHO. WHO is
  * a list of roles with commas, "@" or "!"; with @policies it is one rule (a name in @rules, or a
- * rule as above). The first section whose expression matches the beginning of a property's name
- * decides. A property that matches no section is closed to everybody. @rules is borrowed for the
- * life of the result. */
+ * rule as above). The first section whose expression is found in a property's name decides
+ * (base/pattern.h). A property that matches no section, or for which a search gives up, is closed
+ * to everybody. @rules is borrowed for the life of the result. */
 int property_rules_parse(const char *text, size_t size, bool policies,
                          const struct policy_rules *rules, struct property_rules **out,
                          struct err *err);

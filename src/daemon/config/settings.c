@@ -97,10 +97,9 @@ void settings_log(const struct config *cfg)
     log_reopen(cfg->log_file);
 }
 
-static int read_text(const char *path, char **out, struct err *err)
+static int read_text(const char *path, char **out, size_t *size_out, struct err *err)
 {
-    size_t size = 0;
-    int rv = fs_read_file(fs_real(), path, 1024 * 1024, out, &size);
+    int rv = fs_read_file(fs_real(), path, 1024 * 1024, out, size_out);
     return rv == 0 ? 0 : err_set(err, rv, "%s cannot be read: %s", path, err_text(rv));
 }
 
@@ -180,26 +179,28 @@ static int read_policy(const struct config *cfg, struct rules *out, struct err *
 {
     char_auto_t *text = NULL;
     struct err why = {0};
-    int rv = read_text(cfg->policy_file, &text, err);
+    size_t size = 0;
+    int rv = read_text(cfg->policy_file, &text, &size, err);
     if (rv != 0) {
         return rv;
     }
-    rv = policy_rules_parse(text, strlen(text), &out->policy, &why);
-    return rv == 0 ? 0 : err_set(err, rv, "%.120s: %.130s", cfg->policy_file, why.msg);
+    rv = policy_rules_parse(text, size, &out->policy, &why);
+    return rv == 0 ? 0 : err_set(err, rv, "%.120s: %s", cfg->policy_file, why.msg);
 }
 
 static int read_protections(const struct config *cfg, struct rules *out, struct err *err)
 {
     char_auto_t *text = NULL;
     struct err why = {0};
-    int rv = read_text(cfg->property_protection_file, &text, err);
+    size_t size = 0;
+    int rv = read_text(cfg->property_protection_file, &text, &size, err);
     if (rv != 0) {
         return rv;
     }
-    rv = property_rules_parse(text, strlen(text),
+    rv = property_rules_parse(text, size,
                               strcmp(cfg->property_protection_rule_format, "policies") == 0,
                               out->policy, &out->properties, &why);
-    return rv == 0 ? 0 : err_set(err, rv, "%.120s: %.130s", cfg->property_protection_file, why.msg);
+    return rv == 0 ? 0 : err_set(err, rv, "%.120s: %s", cfg->property_protection_file, why.msg);
 }
 
 int settings_rules(const struct config *cfg, struct rules *out, struct err *err)

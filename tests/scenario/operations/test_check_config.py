@@ -47,7 +47,7 @@ def main():
         results.equal("good settings", check(folder, GOOD)[0], 0)
         results.equal("good settings with a byte-order mark", check(folder, GOOD, "utf-8-sig")[0], 0)
         code, said = check(folder, GOOD, "utf-16")
-        results.check("UTF-16 is refused by name", code == 78 and "UTF-16: save it as UTF-8" in said, said)
+        results.check("UTF-16 is refused with what to do", code == 78 and "save the file as UTF-8" in said, said)
         for text, reason in BAD:
             code, said = check(folder, GOOD + text)
             results.check(reason, code == 78 and reason.replace("{dir}", folder) in said, f"{code}: {said}")
@@ -60,8 +60,13 @@ def main():
             with open(os.path.join(folder, "protected.conf"), "w", encoding="utf-8") as f:
                 f.write(f"[{expression}]\n" + "".join(f"{act} = admin\n" for act in ("create", "read", "update", "delete")))
             code, said = check(folder, GOOD + "property_protection_file = {dir}/protected.conf\n")
-            results.check(f"[{expression}] is accepted {'with' if warns else 'without'} a warning that Glance reads it differently",
-                          code == 0 and ("write [.*(_secret$)]" in said) == warns and ("Glance" in said) == warns, said)
+            results.check(f"[{expression}] is accepted {'with' if warns else 'without'} a warning that it is found anywhere in a name",
+                          code == 0 and ("write [^(_secret$)]" in said) == warns and ("Glance" in said) == warns, said)
+        for setting in ("policy_file", "property_protection_file"):
+            with open(os.path.join(folder, "wide"), "w", encoding="utf-16-le") as f:
+                f.write("# without a byte-order mark\n")
+            code, said = check(folder, GOOD + setting + " = {dir}/wide\n")
+            results.check(f"a {setting} in UTF-16 is not taken for an empty one", code == 78 and "as text in UTF-8" in said, said)
         results.check("nothing is made", not os.path.exists(os.path.join(folder, "data")))
     return results.close()
 

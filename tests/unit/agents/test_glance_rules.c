@@ -26,7 +26,7 @@ static bool says(const json_t *rules, const char *list, const char *words)
     return strstr(text, words) != NULL;
 }
 
-static void expressions_that_would_protect_less_are_named(void **state)
+static void only_expressions_that_hosts_refuse_are_named(void **state)
 {
     (void)state;
     const char *dir = test_dir();
@@ -36,11 +36,10 @@ static void expressions_that_would_protect_less_are_named(void **state)
     check(says(without, "unchecked", "p.conf cannot be read"));
     check_str(json_str(json_obj(without, "settings"), "image_tag_quota"), "2");
 
-    put(dir, "p.conf", "[_secret$]\nread = admin\n[^x_]\n#[old]\n[^(?!a)]\n[.*]\n");
+    put(dir, "p.conf", "[_secret$]\nread = admin\n[^x_]\n#[old]\n[^(?!a)]\n[(?L)b]\n[.*]\n");
     json_auto_t *rules = plan(dir);
-    check(says(rules, "changes", "Write [.*(_secret$)]"));
-    check(says(rules, "changes", "refuses [^(?!a)]"));
-    check_int(json_array_size(json_arr(rules, "changes")), 2);
+    check(says(rules, "changes", "refuses [(?L)b]"));
+    check_int(json_array_size(json_arr(rules, "changes")), 1);
 }
 
 static void rules_without_effect_are_named(void **state)
@@ -138,7 +137,7 @@ static void other_files_are_refused(void **state)
     check(strstr(err.msg, "glance-api.conf cannot be read") != NULL);
 }
 
-TEST_MAIN(cmocka_unit_test(expressions_that_would_protect_less_are_named),
+TEST_MAIN(cmocka_unit_test(only_expressions_that_hosts_refuse_are_named),
           cmocka_unit_test(rules_without_effect_are_named),
           cmocka_unit_test(rights_that_differ_are_named),
           cmocka_unit_test(a_policy_that_is_no_yaml_counts_as_unchecked),

@@ -51,7 +51,7 @@ static void check_doubts(const struct policy_rules *policy, const struct propert
     buf_free(&said);
 }
 
-static void expressions_that_glance_finds_in_more_names_are_named(void **state)
+static void expressions_that_are_found_within_a_name_are_named(void **state)
 {
     (void)state;
     static const char *const floating[] = {"_secret$", "x_.*", "^a|b", "(^a|b)c", "^(a|b)|c",
@@ -62,7 +62,7 @@ static void expressions_that_glance_finds_in_more_names_are_named(void **state)
     for (size_t n = 0; n < array_len(floating); n++) {
         char advice[60];
         struct property_rules *rules = section_of(floating[n], "@", false, NULL);
-        (void)snprintf(advice, sizeof(advice), "write [.*(%s)]", floating[n]);
+        (void)snprintf(advice, sizeof(advice), "write [^(%s)]", floating[n]);
         check_doubts(NULL, rules, advice);
         property_rules_free(rules);
     }
@@ -73,13 +73,17 @@ static void expressions_that_glance_finds_in_more_names_are_named(void **state)
     }
 }
 
-static void the_advice_gives_what_glance_does(void **state)
+static void the_advice_finds_a_name_anywhere_or_at_its_beginning(void **state)
 {
     (void)state;
     struct property_rules *rules = section_of(".*(^a|_secret$)", "@", false, NULL);
     check(property_allowed(rules, PROPERTY_READ, "db_secret", &member, NULL));
     check(property_allowed(rules, PROPERTY_READ, "ab", &member, NULL));
     check(!property_allowed(rules, PROPERTY_READ, "ba", &member, NULL));
+    property_rules_free(rules);
+    rules = section_of("^(a|_secret$)", "@", false, NULL);
+    check(property_allowed(rules, PROPERTY_READ, "_secret", &member, NULL));
+    check(!property_allowed(rules, PROPERTY_READ, "db_secret", &member, NULL));
     property_rules_free(rules);
 }
 
@@ -144,8 +148,8 @@ static void rules_that_do_less_than_in_glance_are_named(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(expressions_that_glance_finds_in_more_names_are_named),
-          cmocka_unit_test(the_advice_gives_what_glance_does),
+TEST_MAIN(cmocka_unit_test(expressions_that_are_found_within_a_name_are_named),
+          cmocka_unit_test(the_advice_finds_a_name_anywhere_or_at_its_beginning),
           cmocka_unit_test(lines_let_in_whom_they_let_in_there),
           cmocka_unit_test(administrators_need_no_policy_file),
           cmocka_unit_test(rules_that_do_less_than_in_glance_are_named))

@@ -46,6 +46,15 @@ static int policies(struct err *err)
     return rv;
 }
 
+static int protections(struct err *err)
+{
+    static const char text[] = "[_secret$]\ncreate = !\nread = @\nupdate = !\ndelete = !\n";
+    struct property_rules *rules = NULL;
+    int rv = property_rules_parse(text, sizeof(text) - 1, false, NULL, &rules, err);
+    property_rules_free(rules);
+    return rv;
+}
+
 static json_t *credential;
 
 static int access_rules(struct err *err)
@@ -64,7 +73,7 @@ static int access_rules(struct err *err)
 static void rules_are_whole_or_refused(void **state)
 {
     (void)state;
-    static int (*const reads[])(struct err *) = {one_rule, policies, access_rules};
+    static int (*const reads[])(struct err *) = {one_rule, policies, protections, access_rules};
     if (!heap_can_fail()) {
         skip();
     }

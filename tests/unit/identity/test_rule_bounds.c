@@ -148,26 +148,6 @@ static void a_file_has_up_to_512_rules(void **state)
     }
 }
 
-static void a_line_has_up_to_16383_bytes_also_in_pieces(void **state)
-{
-    (void)state;
-    enum { LINE = 16383 };
-    for (size_t more = 0; more < 2; more++) {
-        begin();
-        add("a: @      # ", 1); /* not YAML, whose comments have no limit */
-        add("c", LINE - 12 + more);
-        add("\nb: '!'\n", 1);
-        check_int(policy_refused(), more != 0);
-        begin(); /* the second line is joined to the first one with a blank */
-        add("a: role:x # ", 1);
-        add("c", 5000 - 12);
-        add("\n    ", 1);
-        add("c", LINE - 5001 + more);
-        add("\nb: '!'\n", 1);
-        check_int(policy_refused(), more != 0);
-    }
-}
-
 /* What a second line is, by its form and how far it is indented. */
 static void a_line_continues_a_rule_or_begins_one(void **state)
 {
@@ -176,13 +156,13 @@ static void a_line_continues_a_rule_or_begins_one(void **state)
         const char *line;
         int indented, flush; /* what `b` says then; -1: there is no b, -2: the file is refused */
     } rows[] = {
-        {"b: '!'", 0, 0},
-        {"b:", 1, 1},
-        {"'b': '!'", 0, 0},
-        {"\"b\":", 1, 1},
+        {"b: '!'", -2, 0},
+        {"b:", -2, 1},
+        {"'b': '!'", -2, 0},
+        {"\"b\":", -2, 1},
         {"or role:y", -1, -2},
         {"# b: '!'", -1, -1},
-        {"b: \"role:x\" # y", 0, 0},
+        {"b: \"role:x\" # y", -2, 0},
         {"and not role:b:c", -1, -2},
         {"b", -2, -2},
     };
@@ -234,40 +214,6 @@ static void protected_properties_have_limits_too(void **state)
     }
 }
 
-static void repeats_in_an_expression_are_bounded(void **state)
-{
-    (void)state;
-    static const struct {
-        const char *expression;
-        bool refused;
-    } rows[] = {
-        {"a+b+c+d+e+f+g+h+i+j+k+l+", false},
-        {"a+b+c+d+e+f+g+h+i+j+k+l+m+", true},
-        {"a?b?c?d?e?f?g?h?i?j?k?l?m*", true},
-        {"a{0,64}b{0,64}", false},
-        {"a{0,64}b{0,65}", true},
-        {"a{0,4096}", true},
-        {"a{4094}", false},
-        {"a{4095}", true},
-        {"(a{63}){63}", false},
-        {"(a{63}){64}", true},
-        {"a{2,64}b{0,64}", false},
-        {"a{2,65}b{0,64}", true},
-        {"a{7,}b{511}", false},
-        {"a{7,}b{512}", true},
-    };
-    for (size_t i = 0; i < array_len(rows); i++) {
-        begin();
-        add("[", 1);
-        add(rows[i].expression, 1);
-        add("]\n", 1);
-        add(whole, 1);
-        if (properties_refused() != rows[i].refused) {
-            fail_msg("%s", rows[i].expression);
-        }
-    }
-}
-
 /* The operator looks for it in an editor. */
 static void the_line_of_a_mistake_is_named(void **state)
 {
@@ -298,7 +244,5 @@ TEST_MAIN(cmocka_unit_test(the_line_of_a_mistake_is_named),
           cmocka_unit_test(a_rule_may_be_so_long_so_wide_and_so_deep),
           cmocka_unit_test(texts_up_to_255_bytes_are_compared),
           cmocka_unit_test(a_file_has_up_to_512_rules),
-          cmocka_unit_test(a_line_has_up_to_16383_bytes_also_in_pieces),
           cmocka_unit_test(a_line_continues_a_rule_or_begins_one),
-          cmocka_unit_test(protected_properties_have_limits_too),
-          cmocka_unit_test(repeats_in_an_expression_are_bounded))
+          cmocka_unit_test(protected_properties_have_limits_too))

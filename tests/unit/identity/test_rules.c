@@ -107,13 +107,13 @@ static void rules_say_what_they_say(void **state)
     }
 }
 
-static void a_file_is_json_or_lines(void **state)
+static void a_file_may_be_yaml(void **state)
 {
     (void)state;
     struct policy_rules *r =
         rules("# comment\n---\n\"get_image\": \"role:admin\"  # why\n\n"
               "'delete_image': '!'\nadd_image: role:member # all\n"
-              "  publicize_image:   \"rule:get_image or \\\"x\\\":x\"\r\nempty:\n");
+              "publicize_image:   \"rule:get_image or \\\"x\\\":x\"\r\nempty:\n");
     struct caller c = caller(ROLE_MEMBER, "p");
     check_int(policy_rules_ask(r, "get_image", &c, NULL), 0);
     check_int(policy_rules_ask(r, "delete_image", &c, NULL), 0);
@@ -173,7 +173,7 @@ static void quotes_and_comments_do_not_change_a_rule(void **state)
 }
 
 /* In each file, the rule a allows a member, and b does not. */
-static void yaml_and_near_yaml_mean_the_same(void **state)
+static void the_forms_of_yaml_mean_the_same(void **state)
 {
     (void)state;
     static const char *const same[] = {
@@ -183,9 +183,8 @@ static void yaml_and_near_yaml_mean_the_same(void **state)
         "a: \"role:m\\x65mber\"\nb: # why\n  role:admin\n",
         "a: role:member\nb: !\n", /* in YAML, this is a tag before an empty text */
         "a: role:member\nb: ! and role:member\n",
-        "a: @\nb: role:admin\n",
-        "a:\n  b: role:admin\n",
-        "\t\"a\":\"role:\\member\"\n\t'b':role:admin\n",
+        "a:\nb: role:admin\n", /* everybody, as in Glance */
+        "a: >\n  role:member\nb: !\n---\n",
     };
     struct caller member = caller(ROLE_MEMBER, "p");
     for (size_t i = 0; i < sizeof(same) / sizeof(same[0]); i++) {
@@ -225,9 +224,11 @@ static void bad_files_are_refused_whole(void **state)
         "a: \"x:y\" z\n",
         ": x:y\n",
         "a: *nothing\n",
-        "a: # role:admin\n",
+        "a: @\n",
+        "a: role:x \\\n  or role:y\n",
+        "a: ! role:x\n",
+        "a:\n  b: role:admin\n",
         "a: \"\\0\"\n",
-        "a: >\n  role:x\nb: !\n",
         "a: [x]\n",
         "\xff: x:y\n",
     };
@@ -378,12 +379,8 @@ static void properties_belong_to_roles(void **state)
     property_rules_free(r);
     r = properties("[a]\ncreate=@\nread=@\nupdate=@\ndelete=@\n", false);
     check(property_allowed(r, PROPERTY_READ, "abc", &member, NULL));
-    check(!property_allowed(r, PROPERTY_READ, "ba", &member, NULL)); /* from the beginning */
+    check(property_allowed(r, PROPERTY_READ, "ba", &member, NULL));
     check(!property_allowed(r, PROPERTY_READ, "zz", &member, NULL)); /* nobody's */
-    property_rules_free(r);
-    r = properties("[a)|(b]\ncreate=@\nread=@\nupdate=@\ndelete=@\n", false);
-    check(property_allowed(r, PROPERTY_READ, "b", &member, NULL));
-    check(!property_allowed(r, PROPERTY_READ, "xb", &member, NULL)); /* whatever it looks like */
     property_rules_free(r);
 }
 
@@ -423,10 +420,7 @@ static void properties_belong_to_rules(void **state)
                                       "[a]\nread = @\n",
                                       "[a]\nfly = @\n",
                                       "[a]\nread @\n",
-                                      "[a]\nread = @\nread = @\n",
-                                      "[a+++++++++++++]\nread = @\n",
-                                      "[a*************]\nread = @\n",
-                                      "[(a{99}){,99}]\nread = @\n"};
+                                      "[a]\nread = @\nread = @\n"};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         struct err err = {0};
         check_code(property_rules_parse(bad[i], strlen(bad[i]), false, NULL, &r, &err), TSR_EINVAL);
@@ -437,11 +431,11 @@ static void properties_belong_to_rules(void **state)
                                    false));
 }
 
-TEST_MAIN(cmocka_unit_test(rules_say_what_they_say), cmocka_unit_test(a_file_is_json_or_lines),
+TEST_MAIN(cmocka_unit_test(rules_say_what_they_say), cmocka_unit_test(a_file_may_be_yaml),
           cmocka_unit_test(quotes_and_comments_do_not_change_a_rule),
           cmocka_unit_test(a_rule_may_go_on_in_the_next_line),
           cmocka_unit_test(comments_and_quotes_are_no_roles),
-          cmocka_unit_test(yaml_and_near_yaml_mean_the_same),
+          cmocka_unit_test(the_forms_of_yaml_mean_the_same),
           cmocka_unit_test(bad_files_are_refused_whole),
           cmocka_unit_test(the_policy_of_images_asks_the_rules_first),
           cmocka_unit_test(an_image_that_a_rule_hides_does_not_exist),

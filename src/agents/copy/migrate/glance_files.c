@@ -5,14 +5,14 @@
 
 #include "client/login/yaml_file.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/expression.h"
 #include "tessera/base/need.h"
+#include "tessera/base/pattern.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
 #include "tessera/model/rule_reach.h"
 #include "tessera/sys/fs.h"
 
-enum { FILE_MAX = 4 << 20, EXPRESSION_MAX = 4096 };
+enum { FILE_MAX = 4 << 20 };
 
 /* The rules that hosts accept in a policy, but never ask. The first match counts. */
 static const struct {
@@ -83,23 +83,19 @@ static void check_policy(const char *path, char *text, json_t *changes, json_t *
 
 static void check_protection(const char *path, char *line, json_t *changes)
 {
-    char posix[EXPRESSION_MAX], *end = strrchr(line, ']');
+    char *end = strrchr(line, ']');
+    struct pattern *pattern = NULL;
     struct err why = {0};
     if (line[0] != '[' || end == NULL) {
         return;
     }
     *end = '\0';
     const char *expression = line + 1;
-    if (expression_posix(expression, posix, sizeof(posix), &why) != 0) {
+    if (pattern_compile(expression, &pattern, &why) != 0) {
         json_array_append_new(
             changes, json_sprintf("%s: Tessera refuses [%s]: %s", path, expression, why.msg));
-    } else if (expression_floats(expression)) {
-        json_array_append_new(
-            changes,
-            json_sprintf("%s: Glance finds [%s] anywhere in a name, but Tessera only at its "
-                         "beginning. Write [.*(%s)], or some properties lose their protection.",
-                         path, expression, expression));
     }
+    pattern_free(pattern);
 }
 
 /* The caller frees the text. NULL: there is no @path, or @unchecked says why it cannot be read. */

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "meta/amend.h"
 #include "meta/apply/apply.h"
 #include "meta/internal.h"
 #include "tessera/base/assert.h"
@@ -197,15 +198,14 @@ void meta_amend_with(struct meta *m, meta_amend_fn amend)
 }
 
 /* Outcomes are stored by id, so ids should roughly follow the order of the log. */
-static void fresh_id(struct meta_submit *req)
+static void fresh_id(struct meta *m, struct meta_submit *req)
 {
     loop_random(req->loop, req->id, sizeof(req->id));
-    id_place(req->id, atomic_load(&req->meta->applied));
+    id_place(req->id, atomic_load(&m->applied));
 }
 
-void meta_submit(struct meta *m, struct meta_submit *req)
+void submit_unchanged(struct meta *m, struct meta_submit *req)
 {
-    static const uint8_t none[COMMAND_ID_SIZE];
     json_t *command = req->command;
     struct loop *control = atomic_load(&m->control);
     req->command = NULL;
@@ -214,16 +214,7 @@ void meta_submit(struct meta *m, struct meta_submit *req)
     req->text = NULL;
     req->result = NULL;
     req->err = (struct err){0};
-    if (memcmp(req->id, none, sizeof(none)) == 0) {
-        fresh_id(req);
-    }
-    meta_amend_fn amend = atomic_load(&m->amend);
-    int rv = control == NULL ? TSR_ECANCELED : 0;
-    if (rv == 0 && amend != NULL && command != NULL) {
-        command = amend(m, req->loop, command);
-        rv = command != NULL ? 0 : TSR_ENOMEM;
-    }
-    rv = rv == 0 ? submit_encode(req, command) : rv;
+    int rv = control == NULL ? TSR_ECANCELED : submit_encode(req, command);
     json_decref(command);
     if (rv != 0) {
         free(req->text);
@@ -233,6 +224,20 @@ void meta_submit(struct meta *m, struct meta_submit *req)
     }
     req->task.run = submit_propose;
     loop_post(control, &req->task);
+}
+
+void meta_submit(struct meta *m, struct meta_submit *req)
+{
+    static const uint8_t none[COMMAND_ID_SIZE];
+    meta_amend_fn amend = atomic_load(&m->amend);
+    if (memcmp(req->id, none, sizeof(none)) == 0) {
+        fresh_id(m, req);
+    }
+    if (amend != NULL && req->command != NULL && atomic_load(&m->control) != NULL) {
+        amend_submit(m, req, amend);
+    } else {
+        submit_unchanged(m, req);
+    }
 }
 
 /* --- barriers ------------------------------------------------------------------------------- */

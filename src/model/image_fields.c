@@ -22,7 +22,7 @@ const struct image_field image_fields[] = {
      .initial = "shared", .place = 2, .in_event = "visibility"},
     {NAME("protected"), FIELD_PLAIN, VALUE_BOOL, FIELD_STORED | FIELD_NOTIFIED,
      .description = "If true, image will not be deletable.", .place = 4, .in_event = "protection"},
-    {NAME("os_hidden"), FIELD_PLAIN, VALUE_BOOL, FIELD_STORED,
+    {NAME("os_hidden"), FIELD_PLAIN, VALUE_BOOL, FIELD_STORED | FIELD_NOTIFIED,
      .description = "If true, image will not appear in default image list response.", .place = 5,
      .in_event = "whether it is listed"},
     {NAME("checksum"), FIELD_READ_ONLY, VALUE_TEXT_NULL, FIELD_STORED | FIELD_NOTIFIED,

@@ -114,7 +114,7 @@ static json_t *commands_of(const struct cache_call *call, const json_t *readings
     for (size_t i = 0; i < json_array_size(readings) && i < READINGS_BATCH_MAX; i++) {
         json_t *notice = notice_of(call, view, json_array_get(readings, i));
         if (notice != NULL) {
-            (void)json_array_append_new(commands, notice_put_named(notice, 0, name + i));
+            (void)json_array_append_new(commands, notice_put_named(notice, name + i));
         }
     }
     return commands;

@@ -68,7 +68,7 @@ static void fill_batch(struct download_meter *m)
 {
     pthread_mutex_lock(&m->lock);
     while (json_array_size(m->batch) < READINGS_BATCH_MAX && readings_count(&m->readings) > 0) {
-        json_t *put = notice_put(m->loop, readings_take(&m->readings), 0);
+        json_t *put = notice_put(m->loop, readings_take(&m->readings));
         m->readings.lost += json_array_append_new(m->batch, put) != 0;
     }
     pthread_mutex_unlock(&m->lock);

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "meta/amend.h"
 #include "meta/view.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/str.h"
@@ -50,13 +51,31 @@ bool result_of_another(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE],
            (!record.has_fp || memcmp(record.fp, fp, RESULT_FP_SIZE) != 0);
 }
 
+/* The outcome of a command's last attempt. TSR_ECORRUPT: its record is damaged. */
+static int read_last(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE],
+                     struct result_record *out)
+{
+    uint8_t attempt[COMMAND_ID_SIZE];
+    memcpy(attempt, id, sizeof(attempt));
+    do {
+        struct kv_val value, key = kv_val_of(attempt, sizeof(attempt));
+        int rv = kv_get(v->meta->kv, v->txn, DB_RESULT, key, &value);
+        if (rv != 0) {
+            return rv;
+        }
+        if (result_decode(key, value, out) != 0) {
+            return meta_report_damage(v->meta, DB_RESULT);
+        }
+    } while (out->code != 0 && amend_follow(v, attempt));
+    return 0;
+}
+
 int meta_outcome(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE], int *code_out,
                  json_t **out)
 {
     struct result_record record;
-    struct kv_val value, key = kv_val_of(id, COMMAND_ID_SIZE);
-    int rv = kv_get(v->meta->kv, v->txn, DB_RESULT, key, &value);
-    if (rv != 0 || (rv = result_decode(key, value, &record)) != 0) {
+    int rv = read_last(v, id, &record);
+    if (rv != 0) {
         return rv;
     }
     *out = json_parse(record.text, record.size);
@@ -226,13 +245,9 @@ int meta_result_get(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE], cons
                     int *code, json_t **result)
 {
     struct result_record record, own;
-    struct kv_val value, key = kv_val_of(id, COMMAND_ID_SIZE);
-    int rv = kv_get(v->meta->kv, v->txn, DB_RESULT, key, &value);
+    int rv = read_last(v, id, &record);
     if (rv != 0) {
         return rv;
-    }
-    if (result_decode(key, value, &record) != 0) {
-        return meta_report_damage(v->meta, DB_RESULT);
     }
     result_fingerprint(fp, &own);
     if (own.has_fp != record.has_fp || memcmp(own.fp, record.fp, sizeof(own.fp)) != 0) {

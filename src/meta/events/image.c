@@ -92,7 +92,7 @@ static void tell_status(const struct event_change *c, const struct event_object 
                         const char *name)
 {
     const char *why = json_str(c->cmd, "message");
-    if (strcmp(c->op, "image.requeue") == 0) {
+    if (image_status_in(c->old, IMAGE_COMPLETE) && image_status_in(c->next, IMAGE_QUEUED)) {
         (void)json_object_set_new(o->fields, "changed", json_pack("[s]", "status"));
         event_tell(c, "image.updated", o, "Image \"%s\" was empty, and is queued again.", name);
     } else if (image_status_in(c->next, IMAGE_DEACTIVATED)) {

@@ -14,6 +14,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/amend.h"
 
 /* --- one note ------------------------------------------------------------------------------- */
 
@@ -196,7 +197,7 @@ static bool is_all_upkeep(const json_t *cmd)
     const json_t *batch = json_arr(cmd, "commands");
     for (size_t i = 0; i < json_array_size(batch); i++) {
         const json_t *one = json_array_get(batch, i);
-        bool for_webhook = dir_kind_find(json_str(one, "kind")) == DIR_NOTICE;
+        bool for_webhook = dir_kind_find(json_str(one, "kind")) == DIR_NOTICE || meta_is_guard(one);
         if (!for_webhook && !is_upkeep(json_str_or(one, "op", ""))) {
             return false;
         }

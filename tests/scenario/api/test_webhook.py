@@ -1,4 +1,5 @@
 """Changes of images reach a webhook: signed, in order, and each at least once, though the receiver fails and the leader dies."""
+import concurrent.futures
 import http.server
 import os
 import tempfile
@@ -75,6 +76,22 @@ def members_and_imports(cluster, results, name):
     results.equal("and the time when they were added", [p["created_at"] for p in told[1:]], [member["created_at"]] * 2)
 
 
+def changes_at_once(cluster, results):
+    tags = [f"t{n:02}" for n in range(40)]
+    with lib.Client(cluster, "host1") as client:
+        image = client.create("tagged").json()["id"]
+
+    def tag(n):
+        with lib.Client(cluster, cluster.names()[n % 3]) as own:
+            return [own.call("PUT", f"/v2/images/{image}/tags/{tags[n]}", headers={"Idempotency-Key": f"tag-{n}"}).status for _ in range(2)]
+
+    with concurrent.futures.ThreadPoolExecutor(len(tags)) as pool:
+        results.equal("requests at once succeed at all hosts, and so do their repetitions", list(pool.map(tag, range(len(tags)))), [[204, 204]] * len(tags))
+    told = [m["payload"]["tags"] for m in awaited(image, "image.update", len(tags))]
+    results.equal("each message has one tag more than the one before", [len(t) for t in told], list(range(1, len(tags) + 1)))
+    results.equal("and the last one has all", told[-1], tags)
+
+
 def body(cluster, results):
     names = cluster.names()
     leader = cluster.leader()
@@ -104,6 +121,7 @@ def body(cluster, results):
     cluster.start(leader)
     results.check("all hosts are back", cluster.await_ready() is not None)
     members_and_imports(cluster, results, other)
+    changes_at_once(cluster, results)
     downloads(cluster, results, cluster.leader())
     slow(cluster, results)
     if lib.LONG:

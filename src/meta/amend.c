@@ -1,0 +1,123 @@
+/* Proposes an amended command, and amends it again whenever one of its guards has refused it.
+ *
+ * A refusal is recorded under the command's id, so each further attempt needs another one. These
+ * ids follow from the first, and so a request that is repeated after a lost reply passes through
+ * the same recorded refusals and ends at the same outcome. */
+#include "meta/amend.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "meta/view.h"
+#include "tessera/base/need.h"
+#include "tessera/meta/amend.h"
+
+/* Each refusal means that another change of the image has succeeded. A distant host can lose every
+ * time, and its last attempt goes without guards, so that the request itself does not fail. */
+enum { GUARDED_ATTEMPTS = 250 };
+/* The last byte of an id counts the attempts of the command's maker. */
+enum { ATTEMPT_BYTE = COMMAND_ID_SIZE - 2 };
+
+struct amended {
+    struct meta_submit attempt;
+    struct meta_submit *req;
+    meta_amend_fn amend;
+    json_t *command; /* as its maker gave it */
+    json_t *sent;    /* as the present attempt has it */
+    unsigned refusals;
+};
+
+json_t *meta_guard(const char *image_id, int64_t version)
+{
+    return json_pack("{s:s, s:s, s:I, s:b}", "op", "image.update", "id", image_id, "version",
+                     (json_int_t)version, "guard", true);
+}
+
+bool meta_is_guard(const json_t *command)
+{
+    return json_bool(command, "guard", false);
+}
+
+bool amend_follow(struct meta_view *v, uint8_t id[COMMAND_ID_SIZE])
+{
+    uint8_t next[COMMAND_ID_SIZE];
+    struct kv_val value;
+    memcpy(next, id, sizeof(next));
+    next[ATTEMPT_BYTE]++;
+    if (kv_get(v->meta->kv, v->txn, DB_RESULT, kv_val_of(next, sizeof(next)), &value) != 0) {
+        return false;
+    }
+    memcpy(id, next, sizeof(next));
+    return true;
+}
+
+/* The outcome of a repeated request may be that of a batch with other commands than the present
+ * one, so its position does not always lead to a guard. */
+static bool guard_refused(const struct amended *a, const json_t *refusal)
+{
+    int64_t position = json_int(refusal, "failed", -1);
+    meta_view_auto_t *view = NULL;
+    uint8_t id[COMMAND_ID_SIZE];
+    if (position < 0) {
+        return false;
+    }
+    memcpy(id, a->attempt.id, sizeof(id));
+    return meta_is_guard(json_array_get(json_arr(a->sent, "commands"), (size_t)position)) ||
+           (meta_view_open(a->req->meta, &view) == 0 && amend_follow(view, id));
+}
+
+static void remove_guards(json_t *batch)
+{
+    json_t *commands = json_arr(batch, "commands");
+    for (size_t i = json_array_size(commands); i > 0; i--) {
+        if (meta_is_guard(json_array_get(commands, i - 1))) {
+            (void)json_array_remove(commands, i - 1);
+        }
+    }
+}
+
+static void propose(struct amended *a);
+
+static void answered(struct meta_submit *attempt, int status, json_t *result, const struct err *err)
+{
+    struct amended *a = attempt->arg;
+    struct meta_submit *req = a->req;
+    bool again = status != 0 && a->refusals < GUARDED_ATTEMPTS && guard_refused(a, result);
+    json_decref(a->sent);
+    if (again) {
+        a->refusals++;
+        propose(a);
+        return;
+    }
+    req->unsettled = attempt->unsettled;
+    json_decref(a->command);
+    free(a);
+    req->cb(req, status, result, err);
+}
+
+static void propose(struct amended *a)
+{
+    struct meta_submit *req = a->req;
+    a->sent = tsr_need(a->amend(req->meta, req->loop, json_incref(a->command)));
+    if (a->refusals == GUARDED_ATTEMPTS) {
+        remove_guards(a->sent);
+    }
+    a->attempt = (struct meta_submit){.loop = req->loop,
+                                      .command = json_incref(a->sent),
+                                      .timeout_ms = req->timeout_ms,
+                                      .term = req->term,
+                                      .cb = answered,
+                                      .arg = a};
+    memcpy(a->attempt.id, req->id, COMMAND_ID_SIZE);
+    a->attempt.id[ATTEMPT_BYTE] += (uint8_t)a->refusals;
+    submit_unchanged(req->meta, &a->attempt);
+}
+
+void amend_submit(struct meta *m, struct meta_submit *req, meta_amend_fn amend)
+{
+    struct amended *a = tsr_need(calloc(1, sizeof(*a)));
+    *a = (struct amended){.req = req, .amend = amend, .command = req->command};
+    req->command = NULL;
+    req->meta = m;
+    propose(a);
+}

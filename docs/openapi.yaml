@@ -2910,6 +2910,58 @@ paths:
         '413': {$ref: '#/components/responses/TooLarge'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/images/{image}/replace:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}, description: The image's id.}
+    post:
+      operationId: replaceImage
+      tags: [Images]
+      summary: Make an active image the only listed one of its owner with its name
+      description: >-
+        One change lists the image and hides the others. Their members become its members too, with their answers. The caller needs the right modify_image for each
+        image, and add_member if there are new members. 409: the image is not active, or other projects would lose the name.
+      x-access: user
+      parameters:
+      - {name: name, in: query, schema: {type: string}, description: The image gets this name in the same change.}
+      responses:
+        '200':
+          description: OK
+          content: {application/json: {schema: {type: object, additionalProperties: true, description: As the Image API shows it.}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/image-replacement:
+    get:
+      operationId: checkReplacement
+      tags: [Images]
+      summary: Ask before an upload which images a new version would replace
+      description: It refuses as replaceImage would refuse the finished image.
+      x-access: user
+      parameters:
+      - {name: name, in: query, required: true, schema: {type: string}, description: The new version's name.}
+      - {name: visibility, in: query, schema: {type: string, enum: [public, community, shared, private]}, description: The default is shared.}
+      - {name: owner, in: query, schema: {type: string}, description: The default is the caller's project. Only administrators can name another.}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [replaces]
+                properties:
+                  replaces: {type: array, items: {type: string}, description: The ids of the images that would be hidden.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/images/{image}/links:
     parameters:
     - name: image

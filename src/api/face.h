@@ -47,6 +47,7 @@ extern const struct api_route api_identity_routes[];
 extern const struct api_route api_cluster_routes[];
 extern const struct api_route api_quota_routes[];
 extern const struct api_route api_undelete_routes[];
+extern const struct api_route api_replace_routes[];
 extern const struct api_route api_uploads_routes[];
 extern const struct api_route api_openrc_routes[];
 extern const struct api_route api_health_routes[];

@@ -15,6 +15,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/scoped.h"
 #include "tessera/identity/repeat.h"
+#include "tessera/image/replace.h"
 
 enum { KEY_MAX = 128 };
 
@@ -82,12 +83,18 @@ static bool is_metadef(const struct api_req *r)
     return strncmp(r->route->pattern, "/v2/metadefs", 12) == 0;
 }
 
+static bool is_replace(const struct api_req *r)
+{
+    return strcmp(r->route->pattern, "/v1/images/{}/replace") == 0;
+}
+
 /* Whether another attempt followed this one. */
 static bool others_first(const struct api_req *r, int code)
 {
     bool identity = (r->route->flags & API_IDENTITY) != 0;
     return code == TSR_EVERSION || (is_metadef(r) && code == TSR_EEXIST) ||
-           ((is_metadef(r) || identity) && code == TSR_ENOENT);
+           ((is_metadef(r) || identity) && code == TSR_ENOENT) ||
+           (is_replace(r) && replace_was_raced(code));
 }
 
 /* Whether the caller could have made such a change at all. Outcomes of the first release do not
@@ -173,7 +180,8 @@ static void answer_again(struct api_req *r, int code, const json_t *result)
     const json_t *answer = image_result_answer(result);
     const char *what = r->segments.count >= 4 ? r->segments.segment[3] : "";
     bool removal = http_method(r->http) == HTTP_METHOD_DELETE;
-    bool body = http_method(r->http) == HTTP_METHOD_PATCH || strcmp(what, "members") == 0;
+    bool body =
+        http_method(r->http) == HTTP_METHOD_PATCH || strcmp(what, "members") == 0 || is_replace(r);
     json_t *shown = body && !removal ? image_replay(result) : NULL;
     bool import = strcmp(what, "import") == 0 || strcmp(what, "locations") == 0;
     if (code != 0) {

@@ -20,6 +20,7 @@ static const struct api_route *const tables[] = {
     api_certs_routes,    api_caches_routes,     api_job_routes,     api_rights_routes,
     api_reset_routes,    api_generation_routes, api_disk_routes,    api_link_routes,
     api_undelete_routes, api_manifest_routes,   api_ceph_routes,    api_missing_chunks_routes,
+    api_replace_routes,
 };
 
 /* --- routing -------------------------------------------------------------------------------- */

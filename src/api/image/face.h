@@ -24,6 +24,8 @@ void api_image_send(struct api_req *r, const json_t *record);
 void api_image_upload_stored(struct api_req *r, const struct image_stored_form *form);
 /* 200 with the result. */
 void image_json_cb(void *arg, int status, json_t *result, const struct err *err);
+/* The same for an image, of which the caller gets what it may see. */
+void image_shown_cb(void *arg, int status, json_t *image, const struct err *err);
 /* image_find for a read. Old state does not prove that an image does not exist. The result is then
  * TSR_ENOQUORUM, so that clients ask again and do not believe that the image was deleted. In
  * image/common.c. */

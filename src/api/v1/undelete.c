@@ -28,24 +28,10 @@ static void list(struct api_req *r)
     api_json(r, 200, page);
 }
 
-static void undeleted(void *arg, int status, json_t *image, const struct err *err)
-{
-    struct api_req *r = arg;
-    if (api_release(r)) {
-        return;
-    }
-    if (status != 0) {
-        api_error(r, status, err);
-        return;
-    }
-    image_show(&r->o->image->limits->shown, &r->caller, image);
-    api_json(r, 200, json_incref(image));
-}
-
 static void undelete_run(struct api_req *r)
 {
     api_hold(r);
-    undelete_image(r->o->image, &r->caller, r->args[0], undeleted, r);
+    undelete_image(r->o->image, &r->caller, r->args[0], image_shown_cb, r);
 }
 
 static void undelete(struct api_req *r)

@@ -68,6 +68,7 @@ LISTS = [
     ("/v1/ceph/images", "images", by("id", IMAGE)),
     ("/v1/ceph/entries", "entries", by("id", IMAGE)),
     ("/v1/quotas", "quotas", by("project_id", "/v1/quotas/{}")),
+    ("/v1/image-replacement?name=shared-yes", "replaces", lambda image: [IMAGE.format(image)]),
     ("/v1/image-faults", "images", by("id", IMAGE)),
     ("/v1/rights?images={images}", "images", lambda image: [IMAGE.format(image)]),
     (V3 + "/projects", "projects", by("id", V3 + "/projects/{}")),

@@ -82,7 +82,7 @@ class Api:
             reply = local.getresponse()
             return lib.Reply(reply.status, reply.headers, reply.read())
 
-    def __call__(self, name, body=None, headers=None, token=None, refused=None, **query):
+    def __call__(self, name, /, body=None, headers=None, token=None, refused=None, **query):
         operation = self.operations[name]
         path = operation["path"].format(**self.words) + ("?" + urllib.parse.urlencode(query) if query else "")
         reply = lib.wait_until(lambda: (got := self.send(operation, path, body, headers, token)).status != 503 and got, 30, 0.2)
@@ -133,6 +133,8 @@ def images(api):
     api("sealUpload")
     assert lib.wait_until(lambda: api("getUpload")["state"] == "complete", 60)
     api("setFormat", {"disk_format": "raw"})
+    api("checkReplacement", name="described", visibility="shared")
+    api("replaceImage")
     api("setReplicas", {"replicas": 2})
     api("refillImage", b"0123456789")
     manifest = api.client.call("GET", f"/v1/images/{image}/manifest").data

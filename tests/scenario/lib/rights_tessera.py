@@ -10,6 +10,7 @@ RIGHTS = rights_image.RIGHTS + """
 cluster              = admin
 get_metrics          = admin or monitor
 some_project         = admin or project
+for_alpha            = admin or project == 'alpha'
 """
 
 BODIES = {
@@ -152,6 +153,7 @@ POST   /v1/images/{{id}}/chunks <empty>    | cluster!       | 409 queued; 400
 POST   /v1/images/{{id}}/chunks/upload <empty> | cluster!   | 400
 POST   /v1/images/{{id}}/requeue <empty>   | cluster!       | 400
 PUT    /v1/images/{{id}}/format <raw>      | modify_image   | 409 not data; -
+POST   /v1/images/{{id}}/replace           | modify_image   | 409 not data or deactivated; -
 GET    /v1/images/{{id}}/compressed        | download_image | 204 not data; 403 deactivated and not admin; 200
 POST   /v1/images/{{id}}/ticket            | download_image | 403 deactivated and not admin; 201
 GET    /v1/images/{{id}}/manifest          | download_image | 204 not data; 403 deactivated and not admin; 200
@@ -167,6 +169,7 @@ GET    /v1/links/none/image.raw            | anybody        | 404
 # what belongs to a project
 GET    /v1/openrc                    | token          | 200
 GET    /v1/openrc?project={{beta}}   | token          | 200
+GET    /v1/image-replacement?name=unused&owner={{alpha}} | for_alpha | 200
 GET    /v1/deleted-images            | token          | 200
 POST   /v1/deleted-images/none/undelete | token       | 404
 DELETE /v1/deleted-images/none       | token          | 404

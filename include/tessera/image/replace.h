@@ -1,0 +1,26 @@
+/* The versions of an image have one owner and one name, and only the current one is listed.
+ * Thread: the caller's loop. */
+#ifndef TESSERA_IMAGE_REPLACE_H
+#define TESSERA_IMAGE_REPLACE_H
+
+#include "tessera/image.h"
+
+/* Lists the active image @id, gives it @name unless that is NULL, and hides its owner's other
+ * images of that name, all in one change. Their members become its own. The result is the image.
+ * TSR_ECONFLICT: it is not active, or other projects would lose the name. */
+void replace_versions(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                      const char *name, image_cb cb, void *arg);
+/* Whether an attempt with this outcome met another change, so that a further attempt followed. */
+bool replace_was_raced(int status);
+
+/* An image that does not exist yet. */
+struct replace_plan {
+    const char *name, *visibility;
+    const char *owner; /* NULL: that of an image which the caller creates */
+};
+/* Refuses @plan as replace_versions would refuse the finished image. *ids_out: a new array with the
+ * ids of the images that it would hide, as far as the caller may see them. */
+int replace_check(struct meta_view *view, const struct caller *caller,
+                  const struct replace_plan *plan, json_t **ids_out, struct err *err);
+
+#endif

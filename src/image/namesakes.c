@@ -1,0 +1,150 @@
+#include "image/namesakes.h"
+
+#include <string.h>
+
+#include "tessera/base/need.h"
+#include "tessera/meta.h"
+
+enum { PAGE = 200 };
+
+static bool is(const json_t *record, const char *key, const char *value)
+{
+    return strcmp(json_str_or(record, key, ""), value) == 0;
+}
+
+/* Appends the listed images with that name and visibility to @out. @owner NULL: of any owner. */
+static int list_named(struct meta_view *view, const char *name, const char *visibility,
+                      const char *owner, json_t *out)
+{
+    const struct meta_filter filters[] = {
+        {.field = "name", .compare = CMP_EQ, .values = &name, .value_count = 1},
+        {.field = "owner", .compare = CMP_EQ, .values = &owner, .value_count = 1}};
+    struct meta_image_query query = {.admin = true,
+                                     .visibility = visibility,
+                                     .filters = filters,
+                                     .filter_count = owner != NULL ? 2 : 1,
+                                     .limit = PAGE};
+    for (bool more = true; more;) {
+        json_auto_t *page = NULL;
+        int rv = meta_image_list(view, &query, &page, &more);
+        if (rv != 0) {
+            return rv;
+        }
+        if (json_array_extend(out, page) != 0) {
+            return TSR_ENOMEM;
+        }
+        query.marker = json_str(json_array_get(out, json_array_size(out) - 1), "id");
+    }
+    return 0;
+}
+
+/* An image from the local socket has no owner. It would replace nothing that was uploaded with a
+ * login, or the other way round, and every project would then find two. */
+static int check_public_owners(struct meta_view *view, const json_t *version, struct err *err)
+{
+    json_auto_t *listed = tsr_need(json_array());
+    bool owned = json_str(version, "owner") != NULL;
+    int rv = list_named(view, json_str(version, "name"), "public", NULL, listed);
+    for (size_t i = 0; rv == 0 && i < json_array_size(listed); i++) {
+        const json_t *other = json_array_get(listed, i);
+        const char *id = json_str(other, "id"), *owner = json_str(other, "owner");
+        if (owned && owner == NULL) {
+            rv = err_set(err, TSR_ECONFLICT,
+                         "The public image %s has this name and no owner, so it would stay listed. "
+                         "Give it the owner of the new version first.",
+                         id);
+        } else if (!owned && owner != NULL) {
+            rv = err_set(err, TSR_ECONFLICT,
+                         "The public image %s has this name and the owner %.64s, so it would stay "
+                         "listed. Give the new version that owner too.",
+                         id, owner);
+        }
+    }
+    return rv;
+}
+
+bool namesakes_answer_counts(const json_t *candidate, const json_t *present)
+{
+    if (is(candidate, "status", "pending")) {
+        return false;
+    }
+    return present == NULL || is(present, "status", "pending") ||
+           json_int(candidate, "updated_at", 0) > json_int(present, "updated_at", 0);
+}
+
+static int refuse_narrower(const json_t *old, struct err *err)
+{
+    const char *visibility = json_str(old, "visibility");
+    return err_set(err, TSR_ECONFLICT,
+                   "Image %s has this name and is %s, so other projects would lose the name. Make "
+                   "the new version %s too.",
+                   json_str(old, "id"), visibility, visibility);
+}
+
+/* Every project that finds @old by its name must find @version. Adds to @members those that need a
+ * membership for that. */
+static int keep_audience(struct meta_view *view, const json_t *version, const json_t *old,
+                         json_t *members, struct err *err)
+{
+    json_auto_t *records = NULL;
+    bool same = is(version, "visibility", json_str_or(old, "visibility", ""));
+    if (is(version, "visibility", "public") || is(old, "visibility", "private")) {
+        return 0;
+    }
+    if (!is(old, "visibility", "shared")) {
+        return same ? 0 : refuse_narrower(old, err);
+    }
+    int rv = meta_member_list(view, json_str(old, "id"), &records);
+    for (size_t i = 0; rv == 0 && i < json_array_size(records); i++) {
+        json_t *member = json_array_get(records, i);
+        const char *project = json_str(member, "member_id");
+        const json_t *known = json_obj(members, project);
+        if (!same && !is(member, "status", "rejected")) {
+            rv = refuse_narrower(old, err);
+        } else if (same && (known == NULL || namesakes_answer_counts(member, known))) {
+            rv = json_object_set(members, project, member) == 0 ? 0 : TSR_ENOMEM;
+        }
+    }
+    return rv;
+}
+
+static bool is_other_version(const json_t *version, const json_t *image)
+{
+    return !is(image, "id", json_str_or(version, "id", "")) &&
+           is(image, "owner", json_str_or(version, "owner", ""));
+}
+
+int namesakes_find(struct meta_view *view, const struct caller *caller, const json_t *version,
+                   json_t **images_out, json_t **members_out, struct err *err)
+{
+    json_auto_t *listed = tsr_need(json_array()), *images = tsr_need(json_array());
+    json_auto_t *members = tsr_need(json_object());
+    int rv = is(version, "visibility", "public") ? check_public_owners(view, version, err) : 0;
+    if (rv == 0) {
+        rv = list_named(view, json_str(version, "name"), "all", json_str(version, "owner"), listed);
+    }
+    if (rv != 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < json_array_size(listed); i++) {
+        json_t *old = json_array_get(listed, i);
+        if (!is_other_version(version, old)) {
+            continue;
+        }
+        rv = policy_image(caller, ACT_MODIFY, old, false, err);
+        if (rv != 0) {
+            /* Without that, 404 or 403 would seem to concern the new version. */
+            return err_wrap(err, TSR_EFORBIDDEN, "Another image of this name cannot be hidden");
+        }
+        rv = keep_audience(view, version, old, members, err);
+        if (rv != 0) {
+            return rv;
+        }
+        if (json_array_append(images, old) != 0) {
+            return TSR_ENOMEM;
+        }
+    }
+    *images_out = json_incref(images);
+    *members_out = json_incref(members);
+    return 0;
+}

@@ -1,0 +1,300 @@
+/* A name moves to another version of an image in one change. Requests that begin in the same turn
+ * of the loop all read the same records, as those of several hosts do. */
+#include "world.h"
+
+#include "image/webhook/notice.h"
+#include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/image/replace.h"
+#include "tessera/meta/directory.h"
+
+static struct world w;
+static unsigned made;
+
+struct version {
+    char id[40];
+};
+
+static int begin(void **state)
+{
+    (void)state;
+    world_open(&w);
+    w.limits.member_quota = 10;
+    return 0;
+}
+
+static int end(void **state)
+{
+    (void)state;
+    world_close(&w);
+    return 0;
+}
+
+/* Takes @command. */
+static void apply(json_t *command)
+{
+    char_auto_t *text = json_text(command, NULL);
+    world_submit(&w, text);
+    json_decref(command);
+}
+
+static struct version queued(const char *name, const char *owner, const char *visibility,
+                             bool hidden)
+{
+    struct version v;
+    (void)snprintf(v.id, sizeof(v.id), "00000000-0000-4000-8000-%012u", ++made);
+    apply(json_pack("{s:s, s:{s:s, s:s, s:s?, s:s, s:b, s:s, s:s}}", "op", "image.create", "image",
+                    "id", v.id, "name", name, "owner", owner, "visibility", visibility, "os_hidden",
+                    hidden, "disk_format", "raw", "container_format", "bare"));
+    return v;
+}
+
+static struct version active(const char *name, const char *owner, const char *visibility,
+                             bool hidden)
+{
+    struct version v = queued(name, owner, visibility, hidden);
+    apply(json_pack("{s:s, s:s, s:s, s:i}", "op", "image.saving", "id", v.id, "session", "s",
+                    "host", 1));
+    apply(json_pack("{s:s, s:s, s:s, s:i, s:[i], s:[i], s:o}", "op", "image.activate", "id", v.id,
+                    "session", "s", "size", 1, "replicas", 1, "placement", 1, "manifest",
+                    json_sprintf("%064u", made)));
+    return v;
+}
+
+static void share(struct version v, const char *project, const char *status)
+{
+    apply(json_pack("{s:s, s:s, s:s}", "op", "member.add", "id", v.id, "member", project));
+    apply(json_pack("{s:s, s:s, s:s, s:s}", "op", "member.status", "id", v.id, "member", project,
+                    "status", status));
+}
+
+static int finish(struct answer *a)
+{
+    virtual_until(&w.c.v, &a->done);
+    json_decref(a->result);
+    return a->status;
+}
+
+static int replace_as(const struct caller *caller, struct version v, const char *name)
+{
+    struct answer a = {0};
+    replace_versions(&w.ctx, caller, v.id, name, answer_cb, &a);
+    return finish(&a);
+}
+
+static bool is_listed(struct version v)
+{
+    json_auto_t *record = world_record(&w, v.id);
+    return !json_bool(record, "os_hidden", true);
+}
+
+static void check_member(struct version v, const char *project, const char *want)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *member = NULL;
+    check_ok(meta_view_open(w.meta, &view));
+    (void)meta_member_get(view, v.id, project, &member);
+    check_str(json_str(member, "status"), want);
+}
+
+static int check_plan(const struct caller *caller, struct replace_plan plan, size_t count)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *ids = NULL;
+    struct err err = {0};
+    check_ok(meta_view_open(w.meta, &view));
+    int rv = replace_check(view, caller, &plan, &ids, &err);
+    check_int(json_array_size(ids), count);
+    return rv;
+}
+
+static void one_change_hides_only_the_owners_namesakes(void **state)
+{
+    (void)state;
+    struct version old = active("golden", "p1", "shared", false);
+    struct version arriving = queued("golden", "p1", "private", false);
+    struct version foreign = active("golden", "p2", "shared", false);
+    struct version unowned = active("golden", NULL, "shared", false);
+    struct version other = active("golden-2", "p1", "shared", false);
+    struct version next = active("build-7", "p1", "shared", false);
+    check_ok(check_plan(&w.owner, (struct replace_plan){"golden", "shared", NULL}, 2));
+    unsigned before = fake.submits;
+    check_ok(replace_as(&w.admin, next, "golden"));
+    check_int(fake.submits - before, 1);
+    check(is_listed(next) && !is_listed(old) && !is_listed(arriving));
+    check(is_listed(foreign) && is_listed(unowned) && is_listed(other));
+    check_ok(replace_as(&w.owner, next, NULL));
+    check_int(fake.submits - before, 1);
+    check_ok(replace_as(&w.owner, old, NULL));
+    check(is_listed(old) && !is_listed(next));
+}
+
+static void only_the_owners_active_image_with_a_name_can_replace(void **state)
+{
+    (void)state;
+    struct version old = active("golden", "p1", "public", false);
+    check_int(replace_as(&w.owner, queued("golden", "p1", "public", true), NULL), TSR_ECONFLICT);
+    check_int(replace_as(&w.other, active("golden", "p1", "public", true), NULL), TSR_EFORBIDDEN);
+    check_int(replace_as(&w.other, active("golden", "p1", "private", true), NULL), TSR_ENOENT);
+    check_int(replace_as(&w.owner, active("", "p1", "public", true), NULL), TSR_EINVAL);
+    check_int(replace_as(&w.owner, old, "\xff"), TSR_EINVAL);
+    check_int(check_plan(&w.other, (struct replace_plan){"golden", "public", "p1"}, 0),
+              TSR_EFORBIDDEN);
+    check(is_listed(old));
+}
+
+/* The check before the transfer gives the same answers as the switch. */
+static void no_project_loses_the_name(void **state)
+{
+    (void)state;
+    static const char *const visibilities[] = {"private", "shared", "community", "public"};
+    static const struct {
+        const char *old, *answer, *allowed;
+    } rows[] = {{"private", NULL, "private shared community public"},
+                {"shared", NULL, "private shared community public"},
+                {"shared", "rejected", "private shared community public"},
+                {"shared", "pending", "shared public"},
+                {"shared", "accepted", "shared public"},
+                {"community", NULL, "community public"},
+                {"public", NULL, "public"}};
+    for (size_t n = 0; n < array_len(rows) * array_len(visibilities); n++) {
+        size_t row = n / array_len(visibilities);
+        const char *visibility = visibilities[n % array_len(visibilities)];
+        bool allowed = strstr(rows[row].allowed, visibility) != NULL;
+        char name[16];
+        (void)snprintf(name, sizeof(name), "n%zu", n);
+        struct version old = active(name, "p1", rows[row].old, false);
+        if (rows[row].answer != NULL) {
+            share(old, "p2", rows[row].answer);
+        }
+        int want = allowed ? 0 : TSR_ECONFLICT;
+        check_int(check_plan(&w.owner, (struct replace_plan){name, visibility, NULL}, allowed),
+                  want);
+        check_int(replace_as(&w.owner, active(name, "p1", visibility, true), NULL), want);
+        check(is_listed(old) != allowed);
+    }
+}
+
+static void two_public_namesakes_both_have_an_owner_or_neither(void **state)
+{
+    (void)state;
+    (void)active("a", NULL, "public", false);
+    (void)active("b", "p1", "public", false);
+    check_int(replace_as(&w.admin, active("a", "p1", "public", true), NULL), TSR_ECONFLICT);
+    check_int(replace_as(&w.admin, active("b", NULL, "public", true), NULL), TSR_ECONFLICT);
+    check_ok(replace_as(&w.admin, active("a", NULL, "public", true), NULL));
+}
+
+static void members_keep_the_name_and_their_answers(void **state)
+{
+    (void)state;
+    struct version old = active("golden", "p1", "shared", false);
+    struct version next = active("golden", "p1", "shared", true);
+    share(old, "a", "accepted");
+    share(old, "p", "pending");
+    share(old, "r", "rejected");
+    share(next, "tester", "accepted");
+    check_ok(replace_as(&w.owner, next, NULL));
+    check_member(next, "a", "accepted");
+    check_member(next, "p", "pending");
+    check_member(next, "r", "rejected");
+    check_member(old, "tester", NULL);
+
+    struct caller member = world_caller("r", ROLE_MEMBER | ROLE_READER);
+    json_auto_t *body = json_pack("{s:s}", "status", "accepted");
+    struct answer a = {0};
+    image_member_status(&w.ctx, &member, next.id, "r", body, answer_cb, &a);
+    check_ok(finish(&a));
+    check_ok(replace_as(&w.owner, old, NULL));
+    check_member(old, "r", "accepted");
+}
+
+static void a_switch_that_exceeds_the_limit_of_members_changes_nothing(void **state)
+{
+    (void)state;
+    struct version old = active("golden", "p1", "shared", false);
+    struct version next = active("golden", "p1", "shared", true);
+    w.limits.member_quota = 1;
+    share(old, "a", "accepted");
+    share(old, "b", "accepted");
+    check_int(replace_as(&w.owner, next, NULL), TSR_ETOOBIG);
+    check(is_listed(old) && !is_listed(next));
+    check_member(next, "a", NULL);
+}
+
+static void more_namesakes_than_a_page_are_hidden(void **state)
+{
+    (void)state;
+    struct version first = queued("golden", NULL, "private", false);
+    for (unsigned n = 0; n < 250; n++) {
+        (void)queued("golden", n % 2 == 0 ? "p2" : NULL, "private", false);
+    }
+    struct version next = active("golden", NULL, "private", true);
+    check_ok(replace_as(&w.admin, next, NULL));
+    check(is_listed(next) && !is_listed(first));
+}
+
+/* Any versions may be listed at first, also none or all. */
+static void one_version_stays_listed_when_rivals_race(void **state)
+{
+    (void)state;
+    enum { ROUNDS = 100, VERSIONS = 4 };
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct version versions[VERSIONS];
+        struct answer answers[VERSIONS] = {0};
+        uint8_t drawn[2 * VERSIONS];
+        unsigned listed = 0;
+        char name[16];
+        (void)snprintf(name, sizeof(name), "n%u", round);
+        loop_random(w.ctx.loop, drawn, sizeof(drawn));
+        meta_amend_with(w.meta, round % 2 == 0 ? notice_with : NULL);
+        for (size_t i = 0; i < VERSIONS; i++) {
+            versions[i] = active(name, "p1", "shared", drawn[i] % 3 != 0);
+        }
+        for (size_t i = 0; i < VERSIONS; i++) {
+            replace_versions(&w.ctx, &w.owner, versions[drawn[VERSIONS + i] % VERSIONS].id, NULL,
+                             answer_cb, &answers[i]);
+        }
+        for (size_t i = 0; i < VERSIONS; i++) {
+            check_ok(finish(&answers[i]));
+        }
+        for (size_t i = 0; i < VERSIONS; i++) {
+            listed += is_listed(versions[i]);
+        }
+        check_int(listed, 1);
+    }
+}
+
+static void the_webhook_hears_of_each_version_and_member(void **state)
+{
+    (void)state;
+    struct version old = active("golden", "p1", "shared", false);
+    struct version next = active("golden", "p1", "shared", true);
+    share(old, "a", "accepted");
+    meta_amend_with(w.meta, notice_with);
+    check_ok(replace_as(&w.owner, next, NULL));
+
+    meta_view_auto_t *view = NULL;
+    json_auto_t *notices = NULL;
+    check_ok(meta_view_open(w.meta, &view));
+    check_ok(meta_dir_list(view, DIR_NOTICE, "", "", 10, &notices));
+    check_int(json_array_size(notices), 3);
+    for (size_t i = 0; i < 2; i++) {
+        const json_t *payload = json_obj(json_array_get(notices, i), "payload");
+        check_str(json_str(payload, "id"), i == 0 ? old.id : next.id);
+        check_int(json_bool(payload, "os_hidden", false), i == 0);
+    }
+    check_str(json_str(json_array_get(notices, 2), "type"), "image.member.create");
+    check_str(json_str(json_obj(json_array_get(notices, 2), "payload"), "status"), "accepted");
+}
+
+#define with(f) cmocka_unit_test_setup_teardown(f, begin, end)
+
+TEST_MAIN(with(one_change_hides_only_the_owners_namesakes),
+          with(only_the_owners_active_image_with_a_name_can_replace),
+          with(no_project_loses_the_name), with(two_public_namesakes_both_have_an_owner_or_neither),
+          with(members_keep_the_name_and_their_answers),
+          with(a_switch_that_exceeds_the_limit_of_members_changes_nothing),
+          with(more_namesakes_than_a_page_are_hidden),
+          with(one_version_stays_listed_when_rivals_race),
+          with(the_webhook_hears_of_each_version_and_member))

@@ -1,16 +1,18 @@
-"""The programs of the previous release."""
+"""The programs of the previous release, and a stand-in for older ones."""
 import contextlib
 import fcntl
 import os
 import pathlib
 import re
 import subprocess
+import tempfile
 
 import lib
 
 # The releases that may run beside this one. Of earlier ones, the tests have only the data (stored.py).
 RELEASES = {"1.1.0": "b785435a"}
 PREVIOUS = list(RELEASES)[-1]
+OLDER = "1.0.0"  # too old to run beside this release
 PROGRAMS = ("tesserad", "tessera")
 GIT = ("git", f"--git-dir={lib.ROOT}/.git")
 
@@ -54,6 +56,13 @@ def release(version=PREVIOUS):
             unpack(RELEASES[version], tree)
             build(tree, *PROGRAMS)
     return folder
+
+
+def older(folder):
+    """The folder with a daemon of version OLDER. TESSERA_OLDER_BIN can name the real one.
+
+    Otherwise the previous release stands in for it, in @folder. Hosts judge each other only by the version that they name."""
+    return os.environ.get("TESSERA_OLDER_BIN") or with_version(OLDER, release(), tempfile.mkdtemp(dir=folder))
 
 
 def with_version(version, programs, folder):

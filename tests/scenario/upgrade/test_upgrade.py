@@ -64,12 +64,15 @@ def definitions(cluster, results, when):
     return found[0]
 
 
-def flags_are_sent(cluster, results):
+def flags_of(cluster):
+    """By host, the keys of its report that are true."""
+    return {host["name"]: {key for key, value in host["report"].items() if value is True} for host in cluster.status("host2")["hosts"]}
+
+
+def check_flags(cluster, results, flags):
     """host1 is upgraded. The previous release turns features off beside a host whose report lacks their flags."""
-    def lacking():
-        new, old = (next(host["report"] for host in cluster.status("host2")["hosts"] if host["name"] == name) for name in ("host1", "host2"))
-        return [key for key, value in old.items() if value is True and key not in new]
-    results.check("the new host reports each flag of the previous release", lib.wait_until(lambda: not lacking(), 20), str(lacking()))
+    results.check(f"the new host reports the {len(flags)} flags that all hosts had", flags and lib.wait_until(lambda: flags <= flags_of(cluster)["host1"], 20),
+                  " ".join(flags - flags_of(cluster)["host1"]))
 
 
 def body(cluster, results):
@@ -79,13 +82,15 @@ def body(cluster, results):
         space = {"namespace": "Upgraded", "objects": [{"name": "kept"}]}
     with lib.Client(cluster, "host1", "admin") as client:
         results.equal("metadata definitions of the old release", client.call("POST", DEFINITIONS, space).status, 201)
+    cluster.settle()
+    flags = set.intersection(*flags_of(cluster).values())
     with contextlib.closing(Load(cluster, image)) as load:
         for name in cluster.names():
             results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))
             results.equal("and all hosts agree", versions_apart(cluster), [])
             shown = definitions(cluster, results, f"with a new {name}")
             if name == "host1":
-                flags_are_sent(cluster, results)
+                check_flags(cluster, results, flags)
         results.equal("no tag is lost", len(shown["tags"]), cluster.count ** 2)
         results.equal("and no object", [o["name"] for o in shown["objects"]], ["kept"])
         results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", release()))

@@ -34,8 +34,8 @@ tessera_mirror_ca: ""
 # The pause between two runs, such as 5min or 1h, and further options of the command, such as --tag golden.
 tessera_mirror_every: 5min
 tessera_mirror_options: ""
-# The Ceph pool in which Nova and Cinder clone images, as FSID/POOL. It becomes the setting ceph_pool, which earlier versions
-# refuse: upgrade all hosts to 0.4.0 in one run, and set it in the next. Empty: the role sets up nothing for Ceph.
+# The Ceph pool in which Nova and Cinder clone images, as FSID/POOL. It becomes the setting ceph_pool.
+# Empty: the role sets up nothing for Ceph.
 tessera_ceph_pool: ""
 # The text of ceph.conf, and of the keyring of this Ceph user. Empty: the hosts have the file in /etc/ceph.
 tessera_ceph_conf: ""

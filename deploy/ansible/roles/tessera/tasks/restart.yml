@@ -23,18 +23,18 @@
 # But it counts hosts in maintenance as stopped. So of two hosts that ask again in their maintenance, at least one sees the other.
 - name: Take the host out of service
   block:
-    # Waiting is impossible with an old release (exit code 2, or "older version"), and pointless if the address cannot move.
+    # Waiting is pointless if the address cannot move.
     - name: Let its transfers finish, and say that it is away for a short while
       ansible.builtin.command:
         argv: [tessera, host, maintenance, "{{ tessera_name }}", "on", --wait]
       register: tessera_away
       changed_when: tessera_away.rc == 0
-      failed_when: tessera_away.rc not in [0, 2] and tessera_away.stderr is not search(tessera_cannot_wait)
-      until: tessera_away.rc in [0, 2] or tessera_away.stderr is search(tessera_cannot_wait)
+      failed_when: tessera_away.rc != 0 and tessera_away.stderr is not search(tessera_cannot_wait)
+      until: tessera_away.rc == 0 or tessera_away.stderr is search(tessera_cannot_wait)
       retries: "{{ tessera_tries }}"
       delay: 2
       vars:
-        tessera_cannot_wait: "older version|other host can take the admin endpoint|would come back"
+        tessera_cannot_wait: "other host can take the admin endpoint|would come back"
 
     - name: Say so without waiting, where that is not possible
       ansible.builtin.command:

@@ -17,7 +17,7 @@
 
 enum {
     MOMENT_MS = 2 * REPORT_EVERY_MS,
-    /* By then a host on the same SAN reports the hang too, even if it is too old to tell doubts. */
+    /* By then a host on the same SAN reports the hang too. */
     HANG_LASTS_MS = 7000,
     SHORT_WAIT_MS = 5000,     /* for a fault that is found at once, and may cost clients 10 s */
     LONG_WAIT_MS = 12000,     /* for one that is found within 15 s, and may cost them 30 s */
@@ -90,6 +90,8 @@ static const struct rule {
                                  .cause = MOVE_NO_KEYSTONE, .why = "cannot use Keystone"},
     [RULE_HOLDER_DELAYED] = {DUTY_HOLD_ADDRESS, 0, GAPS_LAST_MS, DELAY_WAIT_MS, BY_TRIAL,
                              .cause = MOVE_DELAYED, .why = "answers too slowly"},
+    [RULE_HOLDER_TOO_OLD] = {DUTY_HOLD_ADDRESS, FLAW_TOO_OLD, 0, LONG_WAIT_MS, BY_TRIAL,
+                             .cause = MOVE_TOO_OLD, .why = "runs too old a version"},
     [RULE_HOLDER_IN_MAINTENANCE] = {DUTY_HOLD_ADDRESS, FLAW_MAINTENANCE, 0, 0, BY_NOTHING,
                                     .cause = MOVE_MAINTENANCE, .why = "is in maintenance"},
     [RULE_HOLDER_DRAINED] = {DUTY_HOLD_ADDRESS, FLAW_DRAINED, 0, 0, BY_NOTHING,
@@ -155,14 +157,16 @@ static bool is_much_faster(const struct move_host *h, const struct move_host *th
     return h->sync_ms * SLOWER_TIMES <= than->sync_ms;
 }
 
-/* A better host has a lower rank than this. A deaf holder still serves downloads, so it is no worse
- * than one that cannot commit, although it would never be given the address. */
+/* A better host has a lower rank than this. A holder that is deaf or too old still serves
+ * downloads, so it is no worse than one that cannot commit, although it would never be given the
+ * address. */
 static unsigned rank_to_beat(const struct rule *r)
 {
     if (is_about_delay(r)) {
         return DELAY_RANK;
     }
-    return rank_of_flaws(r, is(r, RULE_HOLDER_DEAF) ? FLAW_NO_COMMIT : r->flaw);
+    bool still_serves = is(r, RULE_HOLDER_DEAF) || is(r, RULE_HOLDER_TOO_OLD);
+    return rank_of_flaws(r, still_serves ? FLAW_NO_COMMIT : r->flaw);
 }
 
 /* A host that has just failed with Keystone is not demoted yet. But it is no remedy for that fault,

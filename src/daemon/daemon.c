@@ -17,6 +17,7 @@
 #include "daemon/env.h"
 #include "daemon/certs/cert_store.h"
 #include "daemon/config/stored.h"
+#include "daemon/forming/older_hosts.h"
 #include "daemon/storage/data_dir.h"
 #include "daemon/storage/lost_folder.h"
 #include "daemon/storage/image_store.h"
@@ -342,7 +343,10 @@ int daemon_run(struct daemon *d)
     (void)sigaction(SIGBUS, &bus, NULL);
     kv_on_damage(page_damaged);
     stop_init(d);
-    int rv = local_host_open(&d->host, &err);
+    int rv = older_hosts_check(d, &err);
+    if (rv == 0) {
+        rv = local_host_open(&d->host, &err);
+    }
     if (rv == 0) {
         rv = start_all(d, &err);
     }

@@ -93,6 +93,8 @@ struct link_tls {
 };
 int host_tls_open(struct daemon *d, struct err *err);
 void host_tls_close(struct daemon *d);
+/* A context for calls to other hosts that needs no open store. Release it with tls_unref. */
+int host_tls_peer_client(struct daemon *d, struct tls **out, struct err *err);
 int host_tls_renew(struct daemon *d, struct err *err); /* at the start, with the store open */
 int host_tls_links(struct daemon *d, struct err *err); /* the links between hosts, while running */
 

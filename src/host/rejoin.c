@@ -124,7 +124,8 @@ static bool needs_exact_time(struct local_host *h)
            loop_now_ms(h->env.control) - h->started_ms < EXACT_FOR_MS;
 }
 
-/* The other hosts and the times, as text. NULL if the store knows no host, or cannot be read. */
+/* The other hosts and the times, as text. NULL if the store knows no host, or cannot be read.
+ * `ran_as` tells the next start that it is not the first of this version. */
 static char *others(struct local_host *h, size_t *size_out)
 {
     hosts_auto_t *hosts = NULL;
@@ -140,9 +141,9 @@ static char *others(struct local_host *h, size_t *size_out)
         }
     }
     struct time_trust time = expiry_trust(h->env.control);
-    json_auto_t *file =
-        json_pack("{s:o,s:I,s:I,s:I}", "hosts", out, "contact_s", (json_int_t)contact_at(h),
-                  "agreed_s", rough_s(time.agreed_us), "proven_s", rough_s(time.proven_us));
+    json_auto_t *file = json_pack("{s:s,s:o,s:I,s:I,s:I}", "ran_as", tsr_version, "hosts", out,
+                                  "contact_s", (json_int_t)contact_at(h), "agreed_s",
+                                  rough_s(time.agreed_us), "proven_s", rough_s(time.proven_us));
     if (needs_exact_time(h)) {
         json_set_int(file, "agreed_s", time.agreed_us / 1000000);
         json_set_bool(file, "exact", true);
@@ -254,7 +255,8 @@ static void store_contact(struct rejoin *r, const struct generation_contact *con
 /* The host that the other generation has named may have moved, or may be unknown here. */
 static void take_contact(struct rejoin *r)
 {
-    json_auto_t *file = json_pack("{s:I}", "contact_s", (json_int_t)rejoin_contact(r->h));
+    json_auto_t *file = json_pack("{s:s,s:I}", "ran_as", tsr_version, "contact_s",
+                                  (json_int_t)rejoin_contact(r->h));
     store_contact(r, &r->h->damage.contact, file);
 }
 

@@ -246,7 +246,9 @@ static void warn(struct local_host *host, json_t *warnings)
 
 static void add_to_report(struct local_host *host, json_t *report)
 {
-    (void)host, (void)report;
+    if (sim_host_of(host)->too_old) {
+        json_set_str(report, "version", "1.0.0");
+    }
 }
 
 /* --- the table ------------------------------------------------------------------------------ */

@@ -21,6 +21,7 @@ static const struct {
     [MOVE_DEAF] = {REASONS("moved because the holder's consensus port is blocked")},
     [MOVE_NO_KEYSTONE] = {REASONS("moved because the holder cannot use Keystone")},
     [MOVE_DELAYED] = {REASONS("moved because the holder answers too slowly")},
+    [MOVE_TOO_OLD] = {REASONS("moved because the holder runs too old a version")},
 };
 
 const char *move_cause_reason(enum move_cause cause, bool handed_over)

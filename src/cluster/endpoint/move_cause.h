@@ -7,7 +7,7 @@
 #include <stdbool.h>
 
 enum move_cause {
-    MOVE_OPERATOR, /* the only one that versions before 0.4.0 know */
+    MOVE_OPERATOR,
     MOVE_STOP,
     MOVE_DEPARTURE,
     MOVE_MAINTENANCE,
@@ -21,6 +21,7 @@ enum move_cause {
     MOVE_DEAF,
     MOVE_NO_KEYSTONE,
     MOVE_DELAYED,
+    MOVE_TOO_OLD,
     MOVE_CAUSE_COUNT
 };
 

@@ -22,15 +22,16 @@ static const struct {
 } duties[DUTY_COUNT] = {
     /* A failed image disk is no flaw here, because its host passes on the data of others. A deaf
      * host might never learn of its grant. */
-    [DUTY_HOLD_ADDRESS] = {NO_SERVER | FLAW_UNHEARD | FLAW_DEAF,
+    [DUTY_HOLD_ADDRESS] = {NO_SERVER | FLAW_UNHEARD | FLAW_DEAF | FLAW_TOO_OLD,
                            {FLAWS_GOING_AWAY, FLAW_ISOLATED | FLAW_UNCONFIRMED, FLAWS_DISK_HANGS,
                             FLAW_NO_COMMIT | FLAW_HALTED | FLAW_MAYBE_DEAF | FLAW_NO_KEYSTONE,
                             FLAW_UNREACHABLE | FLAW_NO_ADDRESS}},
     /* Clients do not talk to the leader, so their network does not matter. But the holder renews
-     * its lease at the leader's data port. */
+     * its lease at the leader's data port. A host that is too old leads only if no other one can,
+     * as when the other of two hosts stops. */
     [DUTY_LEAD] = {FLAW_UNHEARD | FLAW_WITNESS | FLAW_REMOVED | FLAW_STOPPING | FLAW_NO_COMMIT |
                        FLAW_SYSTEM_DISK_HANGS | FLAW_CUT_OFF | FLAW_DEAF,
-                   {FLAW_SLOW_LOG | FLAW_MAYBE_DEAF, FLAW_CLOSED, FLAW_DAMAGED}},
+                   {FLAW_SLOW_LOG | FLAW_MAYBE_DEAF, FLAW_CLOSED, FLAW_DAMAGED, FLAW_TOO_OLD}},
     [DUTY_COMMIT] = {FLAW_UNHEARD | FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF, {0}},
     [DUTY_READY] = {NO_CHANGES | FLAW_MAINTENANCE | FLAW_DAMAGED,
                     {FLAWS_DISK_HANGS, FLAW_NO_KEYSTONE}},
@@ -41,26 +42,28 @@ static const struct {
     /* The host that redirects can serve the download itself, so it takes no risk. */
     [DUTY_TAKE_REDIRECTS] = {NO_SERVER | FLAW_STOPPING | FLAWS_GOING_AWAY | FLAW_NO_IMAGE_DISK |
                                  FLAWS_DISK_HANGS | FLAW_UNREACHABLE | FLAW_API_MISSED |
-                                 FLAW_ISOLATED | FLAW_DEAF | FLAW_KEYSTONE_FAILS,
+                                 FLAW_ISOLATED | FLAW_DEAF | FLAW_KEYSTONE_FAILS | FLAW_TOO_OLD,
                              {0}},
     /* A cache finds out by itself which hosts it reaches. It still asks these, but last. */
-    [DUTY_CACHE_DOWNLOADS] = {FLAW_NO_REPLICAS | FLAWS_DISK_HANGS | FLAW_NO_KEYSTONE, {0}},
-    [DUTY_CACHE_UPLOADS] = {FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF | FLAW_NO_KEYSTONE,
+    [DUTY_CACHE_DOWNLOADS] = {FLAW_NO_REPLICAS | FLAWS_DISK_HANGS | FLAW_NO_KEYSTONE | FLAW_TOO_OLD,
+                              {0}},
+    [DUTY_CACHE_UPLOADS] = {FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF | FLAW_NO_KEYSTONE |
+                                FLAW_TOO_OLD,
                             {0}},
-    [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_DEAF,
+    [DUTY_RUN_WORK] = {NO_SERVER | FLAW_NO_COMMIT | FLAW_ISOLATED | FLAW_DEAF | FLAW_TOO_OLD,
                        {FLAW_SYSTEM_DISK_HANGS}},
     /* Once the better host is skipped, an isolated one can finish its uploads too. */
     [DUTY_TAKE_PIECES] = {0,
                           {FLAW_ISOLATED | FLAW_SKIPPED,
                            FLAW_NO_COMMIT | FLAW_SYSTEM_DISK_HANGS | FLAW_DEAF}},
-    [DUTY_STORE] = {NO_STORAGE, {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
+    [DUTY_STORE] = {NO_STORAGE | FLAW_TOO_OLD, {FLAWS_GOING_AWAY | FLAW_SLOW_PEER}},
     /* A skipped host may still be able to fetch its replicas, so it stays in the placement. */
-    [DUTY_RECEIVE] = {NO_SERVER | NO_STORAGE | FLAW_SKIPPED, {0}},
+    [DUTY_RECEIVE] = {NO_SERVER | NO_STORAGE | FLAW_SKIPPED | FLAW_TOO_OLD, {0}},
     [DUTY_SOURCE] = {NO_SERVER | FLAW_NO_REPLICAS, {FLAW_CLOSED | FLAW_SKIPPED}},
     /* Nothing moves by this row, so one failure with Keystone is enough here. */
     [DUTY_SERVE] = {NO_SERVER,
                     {FLAWS_DISK_HANGS, FLAW_UNCONFIRMED, FLAW_NO_COMMIT | FLAW_DEAF,
-                     FLAW_KEYSTONE_FAILS, FLAW_UNREACHABLE}},
+                     FLAW_KEYSTONE_FAILS, FLAW_UNREACHABLE | FLAW_TOO_OLD}},
 };
 
 unsigned fitness_rank(enum duty duty, unsigned flaws)
@@ -91,6 +94,7 @@ const char *fitness_describe(unsigned flaws)
         const char *text;
     } rows[] = {
         {FLAW_UNREACHABLE, "cannot be reached at its API"},
+        {FLAW_TOO_OLD, "runs too old a version"},
         {FLAW_KEYSTONE_FAILS, "cannot use Keystone"},
         {FLAW_DEAF, "has a blocked consensus port"},
         {FLAW_NO_COMMIT, "has a full or failed system disk"},

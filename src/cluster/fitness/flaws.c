@@ -8,12 +8,13 @@
 unsigned flaws_reported(const struct host *record, const struct host_report *report)
 {
     const struct {
-        enum flaw flaw;
+        unsigned flaw;
         bool found;
     } facts[] = {
         {FLAW_MAINTENANCE, record != NULL && record->in_maintenance},
         {FLAW_DRAINED, record != NULL && host_has_drain(record)},
         {FLAW_SKIPPED, record != NULL && record->skipped},
+        {FLAW_TOO_OLD, report->too_old},
         {FLAW_HALTED, report->stopped},
         {FLAW_DAMAGED, report->damaged_records > 0},
         {FLAW_SLOW_LOG, report->sync_ms >= SYNC_SLOW_MS},

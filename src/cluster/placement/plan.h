@@ -43,7 +43,7 @@ struct plan_host {
     bool up;
     bool readable;          /* it is up, and clients get the data of its replicas */
     bool steady;            /* it has just reported that its disk is good, and is to stay up */
-    bool sure;              /* steady, and no host deletes replicas without asking the others */
+    bool sure;              /* steady, and of a version whose checks can be relied on */
     bool lost;              /* away for so long that other hosts make its replicas */
     bool blind;             /* a disk has failed, so it may have replicas that are `missing` */
     bool leaving;           /* its replicas must move before it is switched off */

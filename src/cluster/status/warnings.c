@@ -210,8 +210,7 @@ static void warn_host(struct cluster *c, json_t *list, const struct host *host, 
     }
     if (host->report.too_old) {
         warning_add(list, (struct warning){.code = WARNING_HOST_TOO_OLD, .host = host->name},
-                    "host %s runs version %.40s, which is too old to run beside %s, so it gets "
-                    "neither new images nor the virtual IP: upgrade it",
+                    "host %s runs version %.40s, which is too old to run beside %s: upgrade it",
                     host->name, host->report.version, c->o.version);
     }
     warn_disk(list, host);

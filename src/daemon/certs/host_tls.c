@@ -72,6 +72,11 @@ static int links_open(struct daemon *d, struct link_tls *out, struct err *err)
     return rv;
 }
 
+int host_tls_peer_client(struct daemon *d, struct tls **out, struct err *err)
+{
+    return open_one(d, d->host.files.cert_pem, TLS_CLIENT, "tessera-peer/1", out, err);
+}
+
 int host_tls_open(struct daemon *d, struct err *err)
 {
     int rv = cert_uses_load(d, &d->cfg, &d->certs, &d->api_tls, err);

@@ -5,7 +5,7 @@
 
 /* A rank for each duty, in the order of enum duty. A dot is 0, and a dash excludes. */
 static const struct {
-    enum flaw flaw;
+    unsigned flaw;
     const char *ranks;
 } rows[] = {
     {FLAW_DOWN, "-......-..-..---"},
@@ -39,6 +39,7 @@ static const struct {
     {FLAW_SKIPPED, "...........1.-1."},
     {FLAW_KEYSTONE_FAILS, ".......-.......4"},
     {FLAW_NO_KEYSTONE, "4..213..--......"},
+    {FLAW_TOO_OLD, "-4.....----.--.5"},
 };
 
 static unsigned rank_in(size_t row, enum duty duty)

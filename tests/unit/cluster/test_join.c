@@ -41,19 +41,39 @@ static const char *token_new(const char *args)
 }
 
 /* A host @name at port @port asks to join with @secret; the answer's code. */
-static int admit(const char *secret, const char *name, unsigned port)
+static int admit_as(const char *version, const char *secret_key, const char *secret,
+                    const char *name, unsigned port)
 {
     char raft[32];
     snprintf(raft, sizeof(raft), "new:%u", port);
     json_t *args =
-        json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:[s,i]}", "secret", secret, "csr", csr, "name",
+        json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:[s,i]}", secret_key, secret, "csr", csr, "name",
                   name, "api_url", "https://new:9292", "peer_address", "new:9293", "raft_address",
-                  raft, "version", "2", "alt_names", "DNS:new", 5);
+                  raft, "version", version, "alt_names", "DNS:new", 5);
     char *text = json_text(args, NULL);
     json_decref(args);
     ask("host.admit", "%s", text);
     free(text);
     return answered(1000);
+}
+
+static int admit(const char *secret, const char *name, unsigned port)
+{
+    return admit_as("2", "secret", secret, name, port);
+}
+
+static void a_host_before_the_previous_release_is_refused_and_keeps_its_token(void **state)
+{
+    (void)state;
+    struct join_token token;
+    open_cluster(3);
+    check_ok(join_token_parse(token_new("{}"), &token));
+    check_code(admit_as("1.0.0", "secret", token.secret, "new", 9294), TSR_ECONFLICT);
+    check(strstr(last.why, "runs version 1.0.0") != NULL);
+    check_int(applied("host.add"), 0);
+    /* 1.1.0 uses this name if it has images of a later generation. */
+    check_ok(admit_as("1.1.0", "forked_secret", token.secret, "new", 9294));
+    service_close();
 }
 
 static void a_token_works_once(void **state)
@@ -378,7 +398,9 @@ static void a_malformed_request_leaves_the_token_good(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(a_malformed_request_leaves_the_token_good),
-          cmocka_unit_test(a_token_works_once), cmocka_unit_test(a_full_cluster_says_so),
+          cmocka_unit_test(a_token_works_once),
+          cmocka_unit_test(a_host_before_the_previous_release_is_refused_and_keeps_its_token),
+          cmocka_unit_test(a_full_cluster_says_so),
           cmocka_unit_test(a_leader_that_loses_its_majority_says_how_to_go_on),
           cmocka_unit_test(a_token_ends), cmocka_unit_test(what_a_request_lacks_is_named),
           cmocka_unit_test(names_and_addresses_are_taken_by_one_host),

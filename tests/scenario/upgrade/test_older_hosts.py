@@ -103,11 +103,16 @@ def older_host_cannot_join(site, results):
 
 
 def new_host_cannot_join_older_ones(site, results):
+    """No older release tells its version before the join, so that leaves a record."""
     one, = site.cluster(1, releases.older(site.dir))
-    code, said = site.machine().start().command("cluster", "join", one.must("cluster", "token", "create"))
-    results.check("the join is refused with its cause", code != 0 and f"runs version {OLDER}" in said, said)
-    results.equal("the cluster has no record of that host", list(one.hosts()), [one.name])
-    results.check("and goes on", one.serves(one.upload(1)))
+    new = site.machine().start()
+    results.check("the join fails", new.command("cluster", "join", one.must("cluster", "token", "create"))[0] != 0)
+    results.equal("the new host exits with 76", new.process.wait(60), TOO_OLD)
+    results.check("and names the two ways", f"Upgrade all hosts to {PREVIOUS} first" in new.log())
+    results.check("it has got no vote", one.hosts()[new.name]["raft_role"] != "voter")
+    image = one.upload(1)
+    one.stop().start()
+    results.check("it becomes a member once the cluster is upgraded", machines.await_voters(one, new.start()) and new.serves(image))
 
 
 def lead(host, asked):

@@ -13,9 +13,10 @@
     dest: /etc/tessera/mirror.conf
     mode: "0644"
 
+# The YAML filters leave an inline vault value encrypted, and to_json decrypts it.
 - name: Write the credential for the mirror's source
   ansible.builtin.copy:
-    content: "{{ {'clouds': {'source': tessera_wanted_mirror}} | to_nice_yaml }}"
+    content: "{{ {'clouds': {'source': tessera_wanted_mirror}} | to_json | from_json | to_nice_yaml }}"
     dest: /etc/tessera/mirror.yaml
     owner: root
     mode: "0600"

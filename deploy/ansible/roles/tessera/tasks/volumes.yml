@@ -9,9 +9,10 @@
   when: tessera_volume_packages | length > 0
 
 # A file of its own, so that other users' entries in /etc/openstack stay as they are.
+# The YAML filters leave an inline vault value encrypted, and to_json decrypts it.
 - name: Write the account of the block storage service
   ansible.builtin.copy:
-    content: "{{ {'clouds': {tessera_wanted_volumes.cloud: tessera_volume_cloud}} | to_nice_yaml }}"
+    content: "{{ {'clouds': {tessera_wanted_volumes.cloud: tessera_volume_cloud}} | to_json | from_json | to_nice_yaml }}"
     dest: /etc/tessera/clouds.yaml
     mode: "0600"
   no_log: true

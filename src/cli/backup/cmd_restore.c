@@ -204,10 +204,35 @@ static int fill(const struct restore *r, json_t **data_out)
     return CLI_FAILED;
 }
 
+/* A spare keeps its images when it is reset, so a drill may serve what the backup lacks. */
+static int check_drilled_backup(const struct restore *r)
+{
+    char folder[USER_FILE_ROOM], name[USER_FILE_ROOM];
+    struct err err = {.msg = "its directory has gone"};
+    backup_survey_auto_t survey = {.dir = r->dir};
+    json_auto_t *lacking = NULL;
+    if (!backup_kept_find_dir(r->file, folder, name) ||
+        backup_survey_lacking(&survey, name, &lacking, &err) != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", r->file, err.msg);
+        return CLI_FAILED;
+    }
+    if (json_array_size(lacking) == 0) {
+        return CLI_OK;
+    }
+    backup_survey_tell(r->file, lacking);
+    (void)fputs("tessera: the drill has failed. It serves these images only because this host had "
+                "their data already\n",
+                stderr);
+    return CLI_FAILED;
+}
+
 static int restore_data(const struct restore *r, json_t *answer)
 {
     json_t *data = NULL;
     int rv = r->no_data ? CLI_OK : fill(r, &data);
+    if (rv == CLI_OK && r->drill && !r->no_data) {
+        rv = check_drilled_backup(r);
+    }
     json_object_set_new(answer, "data", data != NULL ? data : json_null());
     if (utf8_valid(r->file, strlen(r->file))) {
         json_set_str(answer, "file", r->file);
@@ -223,8 +248,14 @@ static int restore_data(const struct restore *r, json_t *answer)
 }
 
 /* Most people who try this on a running cluster miss only an image, so that advice comes first. */
-static int refuse_in_cluster(const struct backup_dir *dir)
+static int refuse_in_cluster(const struct backup_dir *dir, const json_t *status)
 {
+    if (json_bool(json_obj(status, "generation"), "drill", false)) {
+        (void)fputs("tessera: this host is still part of a drill with another backup, so nothing "
+                    "was restored. Run `tessera host reset`, and repeat this\n",
+                    stderr);
+        return CLI_REFUSED;
+    }
     (void)fputs("tessera: this host is part of a cluster already, so nothing was restored\n",
                 stderr);
     (void)fprintf(stderr,
@@ -246,7 +277,7 @@ static int restore_from(const struct restore *r, const json_t *status, int fd, i
     int rv = CLI_OK;
     json_auto_t *answer = r->dir != NULL ? find_earlier_run(r, status) : NULL;
     if (answer == NULL && r->dir != NULL && status != NULL) {
-        return refuse_in_cluster(r->dir);
+        return refuse_in_cluster(r->dir, status);
     }
     if (r->dir != NULL && !cli->json) {
         (void)printf("Restoring %s\n", r->file);

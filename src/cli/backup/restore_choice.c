@@ -133,6 +133,24 @@ static void print_choice(const struct backup_dir *dir, const json_t *backups, co
                   branched ? "first one" : "newest one", json_str_or(chosen, "made_at", "it"));
 }
 
+/* A drill that went on with an old backup would pass, although nothing has tested the newest. */
+static int check_drill(const struct backup_dir *dir, const json_t *backups, const json_t *chosen)
+{
+    char path[USER_FILE_ROOM], old[USER_FILE_ROOM];
+    for (size_t i = 0; i < json_array_size(backups); i++) {
+        const json_t *other = json_array_get(backups, i);
+        if (is_whole(other) ? i == 0 && other != chosen : may_be_newer(other, chosen)) {
+            (void)fprintf(stderr,
+                          "tessera: this host is still part of an earlier drill, so the newer "
+                          "backup %s was not tested. Run `tessera host reset`, and repeat this. "
+                          "To continue the earlier drill, name its backup, %s\n",
+                          shown_path(dir, other, path), shown_path(dir, chosen, old));
+            return CLI_REFUSED;
+        }
+    }
+    return CLI_OK;
+}
+
 int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool yes,
                         char path_out[USER_FILE_ROOM])
 {
@@ -160,7 +178,9 @@ int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool
     (void)backup_dir_path(dir, json_str(chosen, "file"), path_out);
     /* A host that is in a cluster either continues its restore, or refuses. */
     if (status != NULL) {
-        return CLI_OK;
+        bool continues_drill = json_bool(json_obj(status, "generation"), "drill", false) &&
+                               restore_choice_began(status, chosen);
+        return continues_drill ? check_drill(dir, backups, chosen) : CLI_OK;
     }
     if (has_alternative(backups, chosen)) {
         print_choice(dir, backups, chosen);

@@ -135,6 +135,11 @@ static int choose_host(struct restore *r, struct err *err)
                        cluster, path, owner.cluster_id);
     }
     r->host = host_where(r, NULL, owner.host_id);
+    /* A spare that was reset after a drill has the id which this drill would give it again. */
+    if (r->drill && named == NULL &&
+        (int64_t)owner.host_id == json_int(r->counters, "next_host", 1)) {
+        return 0;
+    }
     if (r->host == NULL) {
         return err_set(err, TSR_ECONFLICT,
                        "this host joined after the backup was made: restore it on another one, and "

@@ -8,6 +8,7 @@
 #include "agents/copy/migrate/closing.h"
 #include "agents/copy/migrate/data.h"
 #include "agents/copy/migrate/glance_rules.h"
+#include "agents/copy/migrate/lost_data.h"
 #include "agents/copy/migrate/pairs.h"
 #include "cli/migrate/commands.h"
 #include "cli/migrate/migration.h"
@@ -144,8 +145,12 @@ static void compare_metadefs(struct migration *m)
 
 static int check(const struct cli *cli, struct migration *m)
 {
+    struct err err = {0};
     migration_each(m, compare_item, false);
     compare_metadefs(m);
+    if (lost_data_mark_items(m, &err) != 0) {
+        return migration_say(&err);
+    }
     report_end(cli, m, true);
     return report_left_out(m) > 0 || json_array_size(m->deleted) > 0 ? CLI_FAILED : CLI_OK;
 }
@@ -175,6 +180,9 @@ static int move(const struct cli *cli, struct migration *m, const struct options
     int rv = atomic_load(&m->sent) > 0 ? closing_pass(closing, &err) : 0;
     if (rv == 0) {
         rv = migration_metadefs(m, false, &err);
+    }
+    if (rv == 0) {
+        rv = lost_data_mark_items(m, &err);
     }
     if (o->remove) {
         remove_deleted(m);

@@ -253,6 +253,26 @@ static int end_way_back(struct mirror *mi, struct err *err)
     return 0;
 }
 
+/* The versions that have waited for each other now get what is left to change. */
+static void settle_versions(struct mirror *mi)
+{
+    struct worker w = migration_worker(&mi->m);
+    mi->data_copied = true;
+    for (size_t n = 0; n < mi->m.count && !atomic_load(&mi->m.stopped); n++) {
+        struct item *i = &mi->m.items[n];
+        struct err err = {0};
+        bool waited = mi->outcomes[n].hold != HOLD_NONE && mi->outcomes[n].action == ACTION_ALIGN;
+        if (!waited || i->why != NULL) {
+            continue;
+        }
+        i->step = STEP_CHANGED;
+        if (mirror_follow(&w, i, &err) != 0) {
+            i->why = strdup(err.msg);
+        }
+    }
+    migration_worker_free(&w);
+}
+
 static int follow(struct mirror *mi, struct closing *closing, struct err *err)
 {
     if (!mi->m.dry_run) {
@@ -261,6 +281,12 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
     migration_each(&mi->m, mirror_follow, false);
     int rv = atomic_load(&mi->m.stopped) ? 0 : copy_data(mi, err);
     closing_stop(closing);
+    if (rv == 0) {
+        settle_versions(mi);
+    }
+    if (rv == 0 && mi->promote && !atomic_load(&mi->m.stopped)) {
+        rv = mirror_find_unserved(mi, err);
+    }
     bool promotes = rv == 0 && mi->promote && !mi->m.dry_run && mirror_is_complete(mi);
     return promotes ? end_way_back(mi, err) : rv;
 }

@@ -3,10 +3,15 @@
 #include <string.h>
 
 #include "agents/copy/mirror/mirror.h"
+#include "cli/image/images.h"
 #include "cli/migrate/migration.h"
 #include "cli/mirror/commands.h"
 #include "cli/terminal/confirm.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning_codes.h"
 
@@ -23,13 +28,13 @@ static void open_site(const struct cli *cli, struct site *site)
     site->name = "this cluster";
 }
 
-static int read_marks(struct cli *cli, json_t *marks)
+static int read_marks(struct cli *cli, void (*add)(void *marks, const json_t *mark), json_t *marks)
 {
     struct site site;
     struct err err = {0};
     open_site(cli, &site);
     site_link_auto_t link = site_link_new(&site);
-    return mirror_each_mark(&link, collect, marks, &err) == 0 ? CLI_OK : migration_say(&err);
+    return mirror_each_mark(&link, add, marks, &err) == 0 ? CLI_OK : migration_say(&err);
 }
 
 static const char *state_of(const json_t *mark, char *memory, size_t room)
@@ -52,7 +57,7 @@ int cmd_mirror_list(struct cli *cli)
     static const char *const titles[] = {"ID", "NAME", "STATUS", "SOURCE?", "MIRROR!"};
     json_auto_t *marks = json_array();
     int rv = cli->argc == 0 ? cli_connect(cli) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = read_marks(cli, marks)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = read_marks(cli, collect, marks)) != CLI_OK) {
         return rv;
     }
     if (cli->json) {
@@ -85,30 +90,104 @@ static bool has_mark(const json_t *marks, const char *id)
     return false;
 }
 
-/* Finds all images first, so that a mistyped name promotes none. */
-static int read_named(struct cli *cli, json_t *marks)
+enum match { MATCH_ID, MATCH_NAME, MATCH_PART_OF_ID, MATCH_KINDS };
+
+static bool matches(const json_t *mark, const char *word, enum match match)
 {
-    for (int n = 0; n < cli->argc; n++) {
-        char id[CLI_IMAGE_ID], path[128];
-        json_auto_t *answer = NULL;
-        int rv = cli_find_image(cli, cli->argv[n], id);
-        if (rv != CLI_OK) {
-            return rv;
+    const char *id = json_str_or(mark, "id", "");
+    size_t size = strlen(word), all = strlen(id);
+    switch (match) {
+    case MATCH_ID:
+        return str_ieq(id, word);
+    case MATCH_NAME:
+        return size > 0 && strcmp(json_str_or(mark, "name", ""), word) == 0;
+    default:
+        return size > 0 && size < all && images_may_be_id_part(word) &&
+               (str_starts(id, word) || strcmp(id + all - size, word) == 0);
+    }
+}
+
+/* Returns the marks among @all that @word means. Copies come before promoted images, which count
+ * only so that the command can be repeated. */
+static json_t *find_marks(const json_t *all, const char *word)
+{
+    json_t *found = tsr_need(json_array());
+    for (enum match match = 0; match < MATCH_KINDS; match++) {
+        json_t *promoted = NULL;
+        for (size_t n = 0; n < json_array_size(all); n++) {
+            json_t *mark = json_array_get(all, n);
+            if (matches(mark, word, match)) {
+                collect(found, mark);
+                promoted = mark;
+            }
         }
-        (void)snprintf(path, sizeof(path), "/v1/mirror/images/%s", id);
-        rv = cli_call(cli, "GET", path, NULL, &answer);
-        if (rv != CLI_OK) {
-            return rv;
+        if (json_array_size(found) == 0 && promoted != NULL) {
+            (void)json_array_append(found, promoted);
         }
-        if (json_obj(answer, "mark") == NULL) {
-            (void)fprintf(stderr, "tessera: this cluster has no mirrored image %s\n", id);
-            return CLI_FAILED;
-        }
-        if (!has_mark(marks, id)) {
-            collect(marks, json_obj(answer, "mark"));
+        if (json_array_size(found) > 0) {
+            break;
         }
     }
-    return CLI_OK;
+    return found;
+}
+
+static int refuse_word(const char *word, const json_t *found)
+{
+    char_auto_t *shown = print_safe(word);
+    if (json_array_size(found) == 0) {
+        (void)fprintf(stderr, "tessera: this cluster has no mirrored image %s\n", shown);
+        return uuid_valid(word) ? CLI_FAILED : CLI_REFUSED;
+    }
+    (void)fprintf(stderr, "tessera: several mirrored images match \"%s\". Use an ID:\n", shown);
+    for (size_t n = 0; n < json_array_size(found); n++) {
+        const json_t *mark = json_array_get(found, n);
+        char state[80];
+        char_auto_t *from = print_safe(json_str_or(mark, "from", ""));
+        (void)fprintf(stderr, "  %s  from %s: %s\n", json_str_or(mark, "id", ""), from,
+                      state_of(mark, state, sizeof(state)));
+    }
+    return CLI_REFUSED;
+}
+
+static void collect_all(void *arg, const json_t *mark)
+{
+    (void)json_array_append(arg, (json_t *)(uintptr_t)mark);
+}
+
+/* A word means a row of `mirror list`, which also has hidden images. This finds all images first,
+ * so that a mistyped name promotes none. */
+static int read_named(struct cli *cli, json_t *marks)
+{
+    json_auto_t *all = tsr_need(json_array());
+    int rv = cli->argc > 0 ? read_marks(cli, collect_all, all) : CLI_OK;
+    for (int n = 0; n < cli->argc && rv == CLI_OK; n++) {
+        json_auto_t *found = find_marks(all, cli->argv[n]);
+        const json_t *mark = json_array_get(found, 0);
+        if (json_array_size(found) != 1) {
+            rv = refuse_word(cli->argv[n], found);
+        } else if (!has_mark(marks, json_str_or(mark, "id", ""))) {
+            collect(marks, mark);
+        }
+    }
+    return rv;
+}
+
+static void warn_of_each(const json_t *ids, const char *text)
+{
+    for (size_t n = 0; n < json_array_size(ids); n++) {
+        (void)fprintf(stderr, "tessera: warning: %s %s\n",
+                      json_string_value(json_array_get(ids, n)), text);
+    }
+}
+
+/* These are shown as active, and no mirror heals them any more. */
+static void warn_unserved(const json_t *result)
+{
+    warn_of_each(json_arr(result, "data_lost"),
+                 "cannot be downloaded, because this cluster has lost its data. The warning "
+                 "DATA_LOST of `tessera status` says how to bring it back");
+    warn_of_each(json_arr(result, "unavailable"),
+                 "cannot be downloaded until the hosts or disks with its data are back");
 }
 
 /* These look like any deactivated image from now on, and nothing deletes them any more. */
@@ -201,6 +280,7 @@ static int promote(struct cli *cli, struct site_link *link, json_t *marks, json_
         }
         warn_deleted(result);
     }
+    warn_unserved(result);
     return rv == 0 ? CLI_OK : migration_say(&err);
 }
 

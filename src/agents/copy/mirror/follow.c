@@ -6,6 +6,7 @@
 #include "agents/copy/migrate/pairs.h"
 #include "agents/copy/migrate/state.h"
 #include "agents/copy/mirror/mirror.h"
+#include "agents/copy/mirror/versions.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/scoped.h"
@@ -127,13 +128,19 @@ static int deactivate(struct worker *w, const char *id, struct err *err)
     return rv;
 }
 
-/* After a conflict, mirror_follow looks again. */
+/* A new copy is listed for administrators. So a new version gets its name only with the next step,
+ * which also hides it. After a conflict, mirror_follow looks again. */
 static int create(struct worker *w, const char *id, const struct sides *s, struct err *err)
 {
     json_auto_t *local = NULL;
-    int rv = mirror_mark(
-        mirror_of(w), &w->target, id,
-        json_pack("{s:b,s:s?}", "create", true, "name", json_str(s->source, "name")), err);
+    bool is_version = json_bool(s->source, "os_hidden", false);
+    int rv = is_version ? 0 : versions_has_predecessor(w, s->source, &is_version, err);
+    if (rv != 0) {
+        return rv;
+    }
+    const char *name = is_version ? NULL : json_str(s->source, "name");
+    rv = mirror_mark(mirror_of(w), &w->target, id,
+                     json_pack("{s:b,s:s?}", "create", true, "name", name), err);
     bool overtaken = rv == TSR_ECONFLICT && migration_read(&w->target, id, &local, NULL) == 0 &&
                      local != NULL; /* by another run */
     return overtaken ? 0 : rv;
@@ -185,6 +192,9 @@ static int copy_state(struct worker *w, const json_t *source, const json_t *loca
     if (w->m->dry_run) {
         return 0;
     }
+    if ((rv = versions_hold(w, source, local, want, &o->hold, err)) != 0) {
+        return rv;
+    }
     if (!metadata_has_data(local)) {
         json_object_set(want, "status", json_object_get(have, "status"));
     } else if ((rv = mirror_set_format(&w->target, id, have, want, err)) != 0) {
@@ -203,37 +213,56 @@ static int copy_members(struct worker *w, const char *id, struct outcome *o, str
 /* Each change gives a copy this cluster's present time. The way back takes an original that is
  * older than its promoted copy for one that was rolled back, and discards its changes. So a copy
  * that gets only a part of the changes must get the original's time too. The rest of its mark stays
- * as it is. @result is that of the change, so that a silent cluster is not waited for twice. */
-static void copy_time(struct worker *w, const char *id, const struct sides *s, int result)
+ * as it is. */
+void mirror_copy_time(struct worker *w, const json_t *original, const json_t *local,
+                      const json_t *mark)
 {
-    bool silent = result == TSR_ECONNECT || result == TSR_ETIMEOUT || result == TSR_EUNAVAILABLE;
-    if (silent || w->m->dry_run || json_str(s->mark, "gone") != NULL ||
-        s->facts.step == STEP_CLASH || !same_text(s->source, s->local, "created_at")) {
+    if (w->m->dry_run || json_str(mark, "gone") != NULL ||
+        !same_text(original, local, "created_at") || step_of(w, original, local) == STEP_CLASH) {
         return;
     }
-    (void)mirror_mark(mirror_of(w), &w->target, id,
-                      json_pack("{s:s?,s:s?,s:s?}", "generation", json_str(s->mark, "generation"),
-                                "created_at", json_str(s->source, "created_at"), "updated_at",
-                                json_str(s->source, "updated_at")),
+    (void)mirror_mark(mirror_of(w), &w->target, json_str_or(local, "id", ""),
+                      json_pack("{s:s?,s:s?,s:s?}", "generation", json_str(mark, "generation"),
+                                "created_at", json_str(original, "created_at"), "updated_at",
+                                json_str(original, "updated_at")),
                       NULL);
 }
 
-/* The mark comes last, because it lets users download the image. */
-static int align(struct worker *w, const char *id, const struct sides *s, struct outcome *o,
-                 struct err *err)
+/* @result is that of the change, so that a silent cluster is not waited for twice. */
+static void copy_time(struct worker *w, const struct sides *s, int result)
 {
-    int rv = copy_state(w, s->source, s->local, o, err);
-    if (rv != 0) {
-        copy_time(w, id, s, rv);
+    if (result != TSR_ECONNECT && result != TSR_ETIMEOUT && result != TSR_EUNAVAILABLE) {
+        mirror_copy_time(w, s->source, s->local, s->mark);
     }
-    if (rv != 0 || w->m->dry_run) {
-        return rv;
-    }
+}
+
+static int mark_as_aligned(struct worker *w, const char *id, const struct sides *s, struct err *err)
+{
     return mirror_mark(mirror_of(w), &w->target, id,
                        json_pack("{s:b,s:s?,s:s?}", "data", metadata_has_data(s->local),
                                  "created_at", json_str(s->source, "created_at"), "updated_at",
                                  json_str(s->source, "updated_at")),
                        err);
+}
+
+/* The mark comes after the state, because it lets users download the image. Only then can a new
+ * version take over its name, which changes its time once more. */
+static int align(struct worker *w, const char *id, const struct sides *s, struct outcome *o,
+                 struct err *err)
+{
+    int rv = copy_state(w, s->source, s->local, o, err);
+    if (rv != 0) {
+        copy_time(w, s, rv);
+    }
+    if (rv != 0 || w->m->dry_run) {
+        return rv;
+    }
+    rv = mark_as_aligned(w, id, s, err);
+    if (rv != 0 || o->hold != HOLD_HIDDEN || !metadata_has_data(s->local)) {
+        return rv;
+    }
+    rv = versions_switch(w, s->source, err);
+    return rv == 0 ? mark_as_aligned(w, id, s, err) : rv;
 }
 
 static int fill(struct worker *w, const char *id, const struct sides *s, struct outcome *o,
@@ -313,6 +342,9 @@ static int take_step(struct worker *w, const char *id, struct outcome *o, struct
         return rv;
     }
     o->action = decide_action(&s.facts);
+    if (o->action == ACTION_AWAIT_PURGE || o->action == ACTION_AWAIT_DELAY) {
+        return versions_hide_withdrawn(w, s.local, &o->hidden, err);
+    }
     if (mi->m.dry_run && o->action != ACTION_ADOPT && o->action != ACTION_ALIGN) {
         o->action = foresee(s.facts);
         return 0;
@@ -452,6 +484,6 @@ int mirror_close(struct worker *w, const char *id, struct err *err)
         return 0;
     }
     rv = close_state(w, id, have, closed, want, err);
-    copy_time(w, id, &s, rv);
+    copy_time(w, &s, rv);
     return rv;
 }

@@ -2,8 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agents/copy/migrate/lost_data.h"
 #include "agents/copy/mirror/mirror.h"
 #include "agents/copy/mirror/sender.h"
+#include "tessera/base/need.h"
 #include "tessera/model/warning_codes.h"
 
 static int read_replicas(struct site_link *here, const char *id, json_t **out, struct err *err)
@@ -26,13 +28,12 @@ static bool any_has(const json_t *list, const char *key, const char *text)
 static int check_copy(struct worker *w, struct item *i, struct err *err)
 {
     struct outcome *o = &mirror_of(w)->outcomes[i - w->m->items];
-    json_auto_t *about = NULL;
+    bool has_replica = false;
     if (o->action != ACTION_ALIGN || i->size == 0) {
         return 0;
     }
-    int rv = read_replicas(&w->target, i->id, &about, err);
-    o->lost = rv == 0 && !any_has(json_arr(about, "replicas"), "state", "present") &&
-              !any_has(json_arr(about, "other_replicas"), "state", "present");
+    int rv = lost_data_has_replica(&w->target, i->id, &has_replica, err);
+    o->lost = rv == 0 && !has_replica;
     return rv;
 }
 
@@ -45,6 +46,35 @@ int mirror_find_lost(struct mirror *mi, struct err *err)
     if (any_has(warnings, "code", WARNING_DATA_LOST) ||
         any_has(warnings, "code", WARNING_IMAGES_UNAVAILABLE)) {
         migration_each(&mi->m, check_copy, false);
+    }
+    return rv;
+}
+
+/* The source's image becomes a copy of each of these. One that this run has fetched again is whole,
+ * even if the hosts have not yet reported that. */
+static bool must_be_served(const struct item *i, const struct outcome *o)
+{
+    bool has_data =
+        o->action == ACTION_LEAVE_WHOLE ||
+        ((o->action == ACTION_ALIGN || o->action == ACTION_LEAVE_MERGED) && i->size > 0);
+    return i->why == NULL && has_data && !o->lost && o->scope != SCOPE_STAYS;
+}
+
+int mirror_find_unserved(struct mirror *mi, struct err *err)
+{
+    site_link_auto_t here = site_link_new(&mi->own_images);
+    json_auto_t *faults = NULL;
+    int rv = lost_data_read(&here, &faults, err);
+    for (size_t n = 0; n < mi->m.count && rv == 0; n++) {
+        struct item *i = &mi->m.items[n];
+        enum data_state state = DATA_STATE_SERVED;
+        if (must_be_served(i, &mi->outcomes[n])) {
+            rv = lost_data_find(&here, faults, i->id, &state, err);
+        }
+        if (state != DATA_STATE_SERVED) {
+            mi->outcomes[n].unserved = true;
+            i->why = tsr_need(strdup(lost_data_text(state)));
+        }
     }
     return rv;
 }

@@ -32,6 +32,13 @@ enum scope {
     SCOPE_STAYS,     /* it stays the source's own */
 };
 
+/* How a copy differs from its original until a new version takes over their name (versions.h). */
+enum hold {
+    HOLD_NONE,
+    HOLD_HIDDEN, /* it is the new version */
+    HOLD_LISTED, /* it is the old one */
+};
+
 /* What became of the item with the same number. */
 struct outcome {
     enum action action;     /* the last one */
@@ -47,7 +54,10 @@ struct outcome {
     bool unwanted;  /* its owner had deleted it before the failover, and nobody has revived it */
     bool restored;  /* this run is the first to see it in the source's new generation */
     bool copied, updated, reactivated;
-    bool lost;    /* this cluster has lost its data */
+    bool lost;     /* this cluster has lost its data */
+    bool unserved; /* that, or an outage, keeps the way back from ending */
+    enum hold hold;
+    bool hidden;  /* its original is gone, and this run has hidden it for another version */
     bool widened; /* its adoption lets more projects read it */
     enum merge_conflict conflict;
     json_t *dropped;   /* the members that it loses because the source hides its own, or NULL */
@@ -78,6 +88,7 @@ struct mirror {
     bool declined;         /* the operator has not confirmed the run */
     bool new_generation;   /* the source has had copies in another one */
     struct chunks *chunks; /* NULL: no data is copied yet */
+    bool data_copied;      /* the run has copied all that it could, and has one thread again */
     int64_t followed;      /* promoted images whose copies at the source follow this cluster */
     atomic_llong deactivated;
     int64_t link_bytes, reused_bytes;
@@ -126,6 +137,10 @@ void mirror_skip(struct mirror *mi, size_t n);
 int mirror_follow(struct worker *w, struct item *i, struct err *err);
 /* Takes from a copy the readers that its original lacks. For struct closing. */
 int mirror_close(struct worker *w, const char *id, struct err *err);
+/* Gives the copy @local, which has just been changed, the times of its @original again. The latter
+ * may be NULL. A failure is left to the next run. */
+void mirror_copy_time(struct worker *w, const json_t *original, const json_t *local,
+                      const json_t *mark);
 /* Gives an image with data the disk_format of the state @want, and notes that in @have. */
 int mirror_set_format(struct site_link *here, const char *id, json_t *have, const json_t *want,
                       struct err *err);
@@ -141,7 +156,7 @@ int mirror_read_their_base(struct worker *w, const char *id, json_t **out, struc
 #define MIRROR_GONE "os_glance_gone"
 
 /* promotion.c: promotes the copies with these @marks, and returns {promoted, deactivated,
- * without_data, deleted_at_source} with their ids, also after a failure. */
+ * without_data, data_lost, unavailable, deleted_at_source} with their ids, also after a failure. */
 int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, struct err *err);
 /* Appends the marks of all copies from @cluster (NULL: from any) to @marks. While a way back
  * lasts, those whose originals it has left to the source go to @staying instead. */
@@ -160,6 +175,8 @@ int mirror_was_merged(struct worker *w, const char *id, bool *out, struct err *e
 
 /* lost.c: sets `lost` in the outcomes. */
 int mirror_find_lost(struct mirror *mi, struct err *err);
+/* Gives a `why` to each image of a way back that this cluster cannot serve. */
+int mirror_find_unserved(struct mirror *mi, struct err *err);
 int mirror_fetch_again(struct mirror *mi, struct site_link *here, const char *id, struct err *err);
 
 /* quota.c: takes the copies of deleted images out of the quota that @needy would exceed. */

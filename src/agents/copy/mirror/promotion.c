@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agents/copy/migrate/lost_data.h"
 #include "agents/copy/migrate/state.h"
 #include "agents/copy/mirror/mirror.h"
 #include "tessera/client/observer.h"
@@ -91,7 +92,38 @@ static void complete_base(struct site_link *here, const json_t *mark)
     }
 }
 
-static int promote_one(struct site_link *here, const json_t *mark, json_t *result, struct err *err)
+/* A failover must go on whatever is wrong here, so a failure to find that out is only a warning. */
+static void warn_unchecked(const struct err *why)
+{
+    observer_problem("warning: %s. Run `tessera image verify --all --quick` afterwards", why->msg);
+}
+
+static void note_data(struct site_link *here, const json_t *faults, const json_t *mark,
+                      json_t *result)
+{
+    json_t *id = json_object_get(mark, "id");
+    struct err why = {0};
+    enum data_state state = DATA_STATE_SERVED;
+    if (!metadata_has_data(mark)) {
+        (void)json_array_append(json_arr(result, "without_data"), id);
+        return;
+    }
+    if (lost_data_find(here, faults, json_str_or(mark, "id", ""), &state, &why) != 0) {
+        warn_unchecked(&why);
+    }
+    if (state == DATA_STATE_LOST) {
+        (void)json_array_append(json_arr(result, "without_data"), id);
+        (void)json_array_append(json_arr(result, "data_lost"), id);
+    } else if (state == DATA_STATE_UNAVAILABLE) {
+        (void)json_array_append(json_arr(result, "unavailable"), id);
+    }
+    if (image_status_in(mark, IMAGE_DEACTIVATED) || !json_bool(mark, "whole", false)) {
+        (void)json_array_append(json_arr(result, "deactivated"), id);
+    }
+}
+
+static int promote_one(struct site_link *here, const json_t *faults, const json_t *mark,
+                       json_t *result, struct err *err)
 {
     const char *id = json_str_or(mark, "id", "");
     json_t *listed = json_object_get(mark, "id");
@@ -111,21 +143,21 @@ static int promote_one(struct site_link *here, const json_t *mark, json_t *resul
                              mirror_former_owner);
         }
     }
-    if (!metadata_has_data(mark)) {
-        (void)json_array_append(json_arr(result, "without_data"), listed);
-    } else if (image_status_in(mark, IMAGE_DEACTIVATED) || !json_bool(mark, "whole", false)) {
-        (void)json_array_append(json_arr(result, "deactivated"), listed);
-    }
+    note_data(here, faults, mark, result);
     return 0;
 }
 
 int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, struct err *err)
 {
-    json_auto_t *history = NULL, *told = json_object();
+    json_auto_t *history = NULL, *faults = NULL, *told = json_object();
+    struct err why = {0};
     uint64_t until_ms = 0;
-    *out = json_pack("{s:[],s:[],s:[],s:[]}", "promoted", "deactivated", "without_data",
-                     "deleted_at_source");
+    *out = json_pack("{s:[],s:[],s:[],s:[],s:[],s:[]}", "promoted", "deactivated", "without_data",
+                     "data_lost", "unavailable", "deleted_at_source");
     int rv = read_history(here, &history, err);
+    if (rv == 0 && lost_data_read(here, &faults, &why) != 0) {
+        warn_unchecked(&why);
+    }
     for (size_t n = 0; n < json_array_size(marks) && rv == 0; n++) {
         const json_t *mark = json_array_get(marks, n);
         const char *cluster = json_str_or(mark, "cluster", "");
@@ -134,7 +166,7 @@ int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, st
             rv = begin_failover(here, cluster, &until_ms, err);
         }
         if (rv == 0) {
-            rv = promote_one(here, mark, *out, err);
+            rv = promote_one(here, faults, mark, *out, err);
         }
     }
     uint64_t now_ms = clock_now_ms();

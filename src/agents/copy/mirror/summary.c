@@ -120,6 +120,10 @@ static void add_change(json_t *notes, const struct item *i, const struct outcome
     if (o->lost) {
         add_remark(notes, i, "fetched_again", "its data was lost here, and was fetched again");
     }
+    if (o->hold == HOLD_LISTED) {
+        add_remark(notes, i, "still_listed",
+                   "the source has replaced it, but it stays listed until its new version is here");
+    }
     if (o->reactivated) {
         add_remark(notes, i, "reactivated",
                    o->restored
@@ -175,6 +179,9 @@ static const char *planned(const struct outcome *o)
     if (o->lost) {
         return "copy";
     }
+    if (o->hidden) {
+        return "hide";
+    }
     if (o->action == ACTION_LEAVE_MERGED && o->updated) {
         return "merge";
     }
@@ -209,7 +216,7 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
     count(facts, "deleted_here", i->why == NULL && is_deleted_here(o));
     count(facts, "unfinished", o->action == ACTION_CREATE || o->action == ACTION_FILL);
     if (i->why != NULL) {
-        add_remark(json_arr(result, "problems"), i, "failed", i->why);
+        add_remark(json_arr(result, "problems"), i, o->unserved ? "not_served" : "failed", i->why);
     } else if (remarks[o->action].code != NULL) {
         add_remark(json_arr(result, is_problem(mi, o) ? "problems" : "notes"), i,
                    remarks[o->action].code, remarks[o->action].why);
@@ -280,7 +287,7 @@ enum gap {
 static enum gap gap_of(const struct item *i, const struct outcome *o)
 {
     if (i->why != NULL || (o->lost && !o->copied)) {
-        return o->lost ? GAP_LOST : GAP_FAILED;
+        return o->lost || o->unserved ? GAP_LOST : GAP_FAILED;
     }
     switch (o->action) {
     case ACTION_CREATE:

@@ -1,6 +1,5 @@
 """A drill on a spare that was not reset must not pass on the backup of the last drill. A real restore continues with its backup."""
 import pathlib
-import shutil
 
 from lib import machines
 
@@ -46,7 +45,7 @@ def emptied_spare(site, results):
     image = host.upload(1)
     back_up(host, folder)
     spare.must("restore", folder, "--drill")
-    shutil.rmtree(spare.reset().data / "blobs")
+    (spare.reset().data / "blobs").rename(spare.dir / "old-blobs")
     host.kill()
     spare.start().must("restore", folder)
     results.check("a spare that was emptied as the manual says takes a real restore", spare.serves(image))

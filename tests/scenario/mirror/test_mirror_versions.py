@@ -115,7 +115,7 @@ def switches(s):
             s.east.set(old, os_hidden=False, name=name)
             s.run()
             s.check_equal(f"{name}: after a rollback", old, new)
-        s.results.equal(f"{name}: every list had only active images, and at least one", seen - {("active", "active")}, {("active",)})
+        s.results.equal(f"{name}: every list had one match, and an active one", seen, {("active",)})
     s.results.equal("the next run has nothing to change", s.run()["updated"], 0)
 
 

@@ -137,8 +137,8 @@ def fewer_members(s):
     s.east.set(old, os_hidden=True)
     s.run()
     s.results.equal("a version without members takes the name", s.found("shared"), {new: "active"})
-    s.results.equal("and never gets the old one's", [e for e in s.west.must("GET", "/v1/events?about=images&limit=100")["events"]
-                                                      if new in str(e) and "member" in e["kind"]], [])
+    shares = str([event for event in s.west.must("GET", "/v1/events?about=images&limit=100")["events"] if event["kind"] == "image.shared"])
+    s.results.equal("and never gets the old one's, not even for a moment", [old in shares, new in shares], [True, False])
 
 
 def successor_does_not_come(s):

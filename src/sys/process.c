@@ -215,6 +215,11 @@ static int outcome(int status, const struct process_options *o, const struct las
     if (WIFSIGNALED(status)) {
         return err_set(err, TSR_EIO, "%s was ended by signal %d", o->argv[0], WTERMSIG(status));
     }
+    if (WEXITSTATUS(status) == NOT_FOUND && !o->confinement->refused) {
+        return err_set(err, TSR_EIO,
+                       "%s cannot be loaded while Landlock confines it (docs/SECURITY.md): %.*s",
+                       o->argv[0], (int)s->size, s->text);
+    }
     if (s->size == 0) {
         return err_set(err, TSR_EIO, "%s failed: exit code %d, and no output", o->argv[0],
                        WEXITSTATUS(status));

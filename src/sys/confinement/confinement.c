@@ -85,7 +85,7 @@ static bool rule_add(int rules, int fd, uint64_t rights)
 
 enum { TRIAL_REFUSED = 0, VERSION_MAX = 100, TRIAL_FAILED = 101 };
 
-/* Makes each of the three calls, and returns the version. */
+/* Makes each of the three calls, and returns the highest version that works. */
 static int trial(void)
 {
     (void)prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
@@ -94,7 +94,11 @@ static int trial(void)
     if (version <= 0) {
         return TRIAL_REFUSED;
     }
+    /* RHEL 9.7 states version 6, but refuses the scopes that came with it. */
     int rules = rules_new(version);
+    while (rules < 0 && (errno == EINVAL || errno == E2BIG) && version > 1) {
+        rules = rules_new(--version);
+    }
     int root = rules >= 0 ? open("/", O_PATH) : -1;
     if (root >= 0 && rule_add(rules, root, MAY_READ) &&
         prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) == 0 &&
@@ -282,23 +286,28 @@ int confinement_prepare(struct confinement *c, const char *program, int *rules_o
         BPF_STMT(BPF_ALU | BPF_AND | BPF_K, O_ACCMODE),                             \
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, O_ACCMODE, 0, 1), FAIL(EACCES)
 
-/* Landlock lets a program change the mode, the owner, the times and the attributes of any file.
- * Before Linux 6.2 it can also empty any file. An emulator has no filters, and goes without. */
+/* Landlock lets a program change the mode, the owner, the times and the attributes of any file,
+ * by its name or by a descriptor that is only open for reading. Before Linux 6.2 it can also empty
+ * any file. An emulator has no filters, and goes without. */
 static void refuse_other_changes(void)
 {
 #ifdef CALL_FILTER_ARCH
     struct sock_filter steps[] = {
         REFUSE_OTHER_ABIS,
         REFUSE(SYS_truncate, EACCES),
+        REFUSE(SYS_fchmod, EACCES),
         REFUSE(SYS_fchmodat, EACCES),
         REFUSE(CALL_FCHMODAT2, EACCES),
+        REFUSE(SYS_fchown, EACCES),
         REFUSE(SYS_fchownat, EACCES),
         REFUSE(SYS_utimensat, EACCES),
         REFUSE(SYS_setxattr, EACCES),
         REFUSE(SYS_lsetxattr, EACCES),
+        REFUSE(SYS_fsetxattr, EACCES),
         REFUSE(CALL_SETXATTRAT, EACCES),
         REFUSE(SYS_removexattr, EACCES),
         REFUSE(SYS_lremovexattr, EACCES),
+        REFUSE(SYS_fremovexattr, EACCES),
         REFUSE(CALL_REMOVEXATTRAT, EACCES),
         REFUSE(CALL_OPENAT2, ENOSYS), /* a filter cannot see its flags */
 #ifdef SYS_open                       /* arm64 does not have these older calls */

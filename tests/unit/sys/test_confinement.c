@@ -2,7 +2,9 @@
 #include "open_files.h"
 #include "test.h"
 
+#include <dlfcn.h>
 #include <fcntl.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +19,7 @@
 enum { CALL_CREATE_RULESET = 444, CALL_RESTRICT_SELF = 446, TEXT = 1000 };
 static const char *top;
 static bool refused;
+static struct err failure; /* of the last run */
 
 /* Runs @script in `top` without confinement. */
 static void prepare(const char *script)
@@ -45,7 +48,7 @@ static int run(const char *script, bool confined)
                                 .memory_max = UINT64_MAX,
                                 .file_max = UINT64_MAX,
                                 .timeout_ms = 60000};
-    int rv = process_run(&o, NULL);
+    int rv = process_run(&o, &failure);
     (void)close(files.input);
     (void)close(files.output);
     refused = files.refused;
@@ -117,6 +120,8 @@ static void it_reaches_nothing_else(void **state)
         "rm data/key",
         "rm work/out",
         "chmod 666 data/key",
+        "perl -e 'open(F, \"<work/in\") and chmod(0666, *F) or exit 1' </dev/null",
+        "perl -e 'open(F, \"<work/in\") and chown($<, -1, *F) or exit 1' </dev/null",
         "touch -c -d 2001-01-01 data/key",
         "perl -e 'truncate(\"data/key\", 0) or exit 1' </dev/null",
         "perl -e 'sysopen(F, \"data/key\", 3) or exit 1' </dev/null",
@@ -193,9 +198,57 @@ static void it_runs_without_landlock_only_if_that_is_refused(void **state)
     check_under_filter(CALL_RESTRICT_SELF, SECCOMP_RET_ERRNO | ENOMEM, false);
 }
 
+static uint64_t unknown_scopes;
+
+/* This takes the place of the C library's function, and plays a kernel that states version 6. */
+long syscall(long number, ...)
+{
+    long (*real)(long, ...);
+    void *words[6];
+    va_list more;
+    va_start(more, number);
+    for (size_t i = 0; i < array_len(words); i++) {
+        words[i] = va_arg(more, void *);
+    }
+    va_end(more);
+    const uint64_t *handled = words[0];
+    if (number == CALL_CREATE_RULESET && unknown_scopes != 0 && handled == NULL) {
+        return 6;
+    }
+    if (number == CALL_CREATE_RULESET && handled != NULL && (handled[2] & unknown_scopes) != 0) {
+        errno = EINVAL;
+        return -1;
+    }
+    *(void **)&real = dlsym(RTLD_NEXT, "syscall");
+    return real(number, words[0], words[1], words[2], words[3], words[4], words[5]);
+}
+
+static void a_kernel_that_overstates_its_version_confines_it_too(void **state)
+{
+    (void)state;
+    begin();
+    unknown_scopes = 2;
+    may("cat work/in");
+    check(!refused);
+    may_not("cat data/key");
+    unknown_scopes = 0;
+}
+
+/* The loader ends a program with this code if it cannot open a library. */
+static void a_program_that_cannot_be_loaded_blames_the_confinement(void **state)
+{
+    (void)state;
+    begin();
+    check_code(run("echo libown.so >&2; exit 127", true), TSR_EIO);
+    check(strstr(failure.msg, "Landlock") != NULL);
+    check(strstr(failure.msg, "libown.so") != NULL);
+}
+
 TEST_MAIN(cmocka_unit_test(it_uses_its_files_and_libraries),
           cmocka_unit_test(it_reaches_nothing_else),
           cmocka_unit_test(private_paths_among_the_libraries_stay_hidden),
           cmocka_unit_test(links_and_wrappers_lead_to_its_prefix),
           cmocka_unit_test(it_runs_without_landlock_only_if_that_is_refused),
+          cmocka_unit_test(a_kernel_that_overstates_its_version_confines_it_too),
+          cmocka_unit_test(a_program_that_cannot_be_loaded_blames_the_confinement),
           cmocka_unit_test(all_files_are_closed))

@@ -40,9 +40,12 @@ enum http_method {
  * or later. */
 typedef void (*http_handler_fn)(void *arg, struct http_req *req);
 
+enum { HTTP_COLLECTED_MAX = 64 << 20 };
+
 struct http_options {
     uint64_t head_timeout_ms, idle_timeout_ms, body_timeout_ms; /* 0 = the defaults above */
-    size_t connections_max;                                     /* 0 = 12,000 */
+    size_t collected_max;   /* bytes of all bodies that are being collected; 0 = 64 MiB */
+    size_t connections_max; /* 0 = 12,000 */
 };
 
 int http_server_new(struct loop *loop, const struct http_options *options, http_handler_fn handler,
@@ -99,8 +102,9 @@ void http_on_abort(struct http_req *req, void (*cb)(struct http_req *req));
 
 /* --- its body ------------------------------------------------------------------------------- */
 /* Gets the whole body, up to @max bytes. @status 0; TSR_ETOOBIG; TSR_EEOF (the client left, so no
- * reply is possible, and the abort callback follows); TSR_EPROTO (bad chunk). The data is valid
- * during the callback. Without a body: status 0 and size 0. */
+ * reply is possible, and the abort callback follows); TSR_EPROTO (bad chunk); TSR_EUNAVAILABLE (the
+ * unfinished bodies exceeded collected_max, and this was the oldest one). The data is valid during
+ * the callback. Without a body: status 0 and size 0. */
 typedef void (*http_body_cb)(struct http_req *req, int status, const char *data, size_t size);
 void http_body_collect(struct http_req *req, size_t max, http_body_cb cb);
 

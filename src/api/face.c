@@ -13,6 +13,7 @@
  * returned (refs). */
 #include "api/face.h"
 #include "api/request.h"
+#include "api/json_body.h"
 #include "api/stale.h"
 #include "api/ui/ticket.h"
 
@@ -148,16 +149,7 @@ static void step_barrier(struct api_req *r)
 static void body_cb(struct http_req *http, int status, const char *data, size_t size)
 {
     struct api_req *r = http_data(http);
-    if (status == TSR_EEOF) {
-        return; /* the abort callback follows */
-    }
-    if (status == TSR_ETOOBIG) {
-        api_error_setting(r, status, "json_body_max", "Request body is too large.");
-        return;
-    }
-    if (status != 0) {
-        api_errorf(r, status == TSR_EPROTO ? TSR_EINVAL : status,
-                   "The request body could not be read.");
+    if (!json_body_arrived(r, status)) {
         return;
     }
     if (size == 0) {
@@ -181,7 +173,7 @@ static void body_cb(struct http_req *http, int status, const char *data, size_t 
 static void step_body(struct api_req *r)
 {
     if ((r->route->flags & (API_JSON | API_JSON_OPTIONAL)) != 0) {
-        http_body_collect(r->http, r->o->json_body_max, body_cb);
+        json_body_collect(r, body_cb);
         return;
     }
     if ((r->route->flags & API_NO_BODY) != 0 && http_has_body(r->http)) {

@@ -160,6 +160,13 @@ static int listen_all(struct worker *w, struct err *err)
     return w->number == 0 ? listen_locally(w, err) : 0;
 }
 
+/* A worker's part of the memory for JSON bodies. Each must have room for a few large ones. */
+static size_t collected_share(const struct daemon *d)
+{
+    enum { SHARES_MAX = 16 };
+    return HTTP_COLLECTED_MAX / (d->worker_count < SHARES_MAX ? d->worker_count : SHARES_MAX);
+}
+
 int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err *err)
 {
     char name[16];
@@ -178,6 +185,7 @@ int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err 
         .head_timeout_ms = (uint64_t)d->cfg.head_timeout_ms,
         .idle_timeout_ms = (uint64_t)d->cfg.keep_alive_ms,
         .body_timeout_ms = (uint64_t)d->cfg.upload_idle_ms,
+        .collected_max = collected_share(d),
         .connections_max = (size_t)(d->connections_max / d->worker_count + 1),
     };
     if ((rv = open_api(w)) != 0 || (rv = open_metrics(w)) != 0 ||

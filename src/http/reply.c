@@ -159,7 +159,7 @@ static void reply_ended(struct http_req *req)
     req->ended = true;
     req->mode = BODY_DROP;
     req->paused = false;
-    buf_free(&req->collected);
+    body_forget(req);
     if (s->phase == PHASE_BODY && !req->invited) {
         s->phase = PHASE_JUNK;
         s->keep_alive = false;

@@ -99,7 +99,7 @@ void request_free(struct http_req *req)
 {
     log_access(req);
     http_head_free(&req->head);
-    buf_free(&req->collected);
+    body_forget(req);
     buf_free(&req->headers);
     buf_free(&req->out);
     free(req);

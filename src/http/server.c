@@ -79,6 +79,7 @@ int http_server_new(struct loop *loop, const struct http_options *options, http_
     o->idle_timeout_ms = o->idle_timeout_ms != 0 ? o->idle_timeout_ms : HTTP_IDLE_MS;
     o->body_timeout_ms = o->body_timeout_ms != 0 ? o->body_timeout_ms : HTTP_BODY_MS;
     o->connections_max = o->connections_max != 0 ? o->connections_max : HTTP_CONNECTIONS_MAX;
+    o->collected_max = o->collected_max != 0 ? o->collected_max : HTTP_COLLECTED_MAX;
     s->places.max = o->connections_max;
     s->loop = loop;
     s->handler = handler;
@@ -86,6 +87,7 @@ int http_server_new(struct loop *loop, const struct http_options *options, http_
     s->task.run = server_task;
     list_init(&s->sessions);
     list_init(&s->listeners);
+    list_init(&s->collecting);
     timer_init(&s->drain, loop, drain_timer_cb);
     access_init(&s->access, loop);
     *server_out = s;

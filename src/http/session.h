@@ -91,6 +91,7 @@ struct http_req {
     http_body_cb body_cb;
     size_t collect_max;
     struct buf collected;
+    struct list collecting; /* in server->collecting, while `collected` has memory */
     int64_t received;
 
     /* the reply */
@@ -114,6 +115,8 @@ struct http_server {
     http_handler_fn handler;
     void *arg;
     struct list sessions, listeners;
+    struct list collecting; /* requests with a part of their body, the oldest first */
+    size_t collected_bytes; /* the memory of these parts */
     struct conn_places places;
     size_t session_count, request_count;
     bool closing, close_posted;
@@ -152,6 +155,8 @@ bool body_wanted(const struct http_req *req);
 void body_piece(struct http_req *req, const char *data, size_t size);
 /* Tell what is due (end, failure); false: nothing was. */
 bool body_deliver(struct http_req *req);
+/* Frees what was collected of it. */
+void body_forget(struct http_req *req);
 /* The connection is gone. */
 void body_abort(struct http_req *req);
 

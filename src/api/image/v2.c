@@ -6,6 +6,7 @@
 
 #include "api/image/face.h"
 #include "api/v1/ceph.h"
+#include "api/json_body.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id.h"
@@ -294,14 +295,7 @@ static void patch_body(struct api_req *r, const char *data, size_t size)
 static void patch_body_cb(struct http_req *http, int status, const char *data, size_t size)
 {
     struct api_req *r = http_data(http);
-    if (status == TSR_EEOF) {
-        return; /* the abort callback follows */
-    }
-    if (status == TSR_ETOOBIG) {
-        api_error_setting(r, status, "json_body_max", "Request body is too large.");
-    } else if (status != 0) {
-        api_errorf(r, TSR_EINVAL, "The request body could not be read.");
-    } else {
+    if (json_body_arrived(r, status)) {
         patch_body(r, data, size);
     }
 }
@@ -316,7 +310,7 @@ static void patch_image(struct api_req *r)
         api_errorf(r, TSR_EMEDIA, "The media type of a patch is one of %s.", both);
         return;
     }
-    http_body_collect(r->http, r->o->json_body_max, patch_body_cb);
+    json_body_collect(r, patch_body_cb);
 }
 
 /* --- tags and actions ----------------------------------------------------------------------- */

@@ -526,6 +526,78 @@ static void a_server_without_connections_closes_at_once(void **state)
     wait_ms(6000);
 }
 
+/* --- the memory of collected bodies ----------------------------------------------------------- */
+
+enum { PART = 1000, BUDGET = 4 * 1024 };
+
+static void answer_with_status(struct http_req *req, int status, const char *data, size_t size)
+{
+    (void)data, (void)size;
+    if (status != TSR_EEOF) {
+        http_reply(req, status == 0 ? 200 : status == TSR_EUNAVAILABLE ? 503 : 400, NULL, "", 0);
+    }
+}
+
+/* Sends so many @parts of a body, which then lacks only one byte. */
+static struct conn *stalling_client(unsigned parts)
+{
+    static const char part[PART];
+    char head[100];
+    struct conn *c = client_open();
+    (void)snprintf(head, sizeof(head), "POST /x HTTP/1.1\r\nHost: x\r\nContent-Length: %u\r\n\r\n",
+                   parts * PART + 1);
+    client_says(c, head);
+    http_body_collect(wire.req, SIZE_MAX, answer_with_status);
+    for (unsigned i = 0; i < parts; i++) {
+        client_sends(c, part, sizeof(part));
+    }
+    wait_ms(1);
+    return c;
+}
+
+static void expect_served(struct conn *c)
+{
+    client_says(c, "x");
+    wait_ms(1);
+    expect_in(c, "HTTP/1.1 200 ");
+}
+
+static int open_with_small_budget(void **state)
+{
+    (void)state;
+    server_open(&(struct http_options){.collected_max = BUDGET});
+    return 0;
+}
+
+static void the_oldest_unfinished_body_makes_room_for_a_new_one(void **state)
+{
+    (void)state;
+    struct conn *oldest = stalling_client(2), *second = stalling_client(2);
+    check_str(got(oldest), "");
+    expect_served(stalling_client(1));
+    expect_in(oldest, "HTTP/1.1 503 ");
+    expect_served(second);
+}
+
+static void bodies_that_have_ended_leave_the_budget(void **state)
+{
+    (void)state;
+    struct conn *patient = stalling_client(2);
+    expect_served(stalling_client(2));
+    client_ends(stalling_client(2));
+    wait_ms(1);
+    expect_served(stalling_client(2));
+    expect_served(patient);
+}
+
+static void a_body_that_is_alone_may_exceed_the_budget(void **state)
+{
+    (void)state;
+    expect_served(stalling_client(2 * BUDGET / PART));
+}
+
+#define budget_test(f) cmocka_unit_test_setup_teardown(f, open_with_small_budget, wire_teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -549,6 +621,9 @@ int main(void)
         wire_test(the_rest_of_a_refused_body_has_five_seconds),
         wire_test(a_body_that_is_heard_out_may_take_longer),
         wire_test(a_paused_body_is_not_read),
+        budget_test(the_oldest_unfinished_body_makes_room_for_a_new_one),
+        budget_test(bodies_that_have_ended_leave_the_budget),
+        budget_test(a_body_that_is_alone_may_exceed_the_budget),
         wire_test(a_client_that_waits_is_invited_once),
         wire_test(an_invited_body_may_still_be_refused),
         wire_test(a_client_that_does_not_wait_is_not_invited),

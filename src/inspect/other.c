@@ -118,14 +118,31 @@ bool inspect_is_ova(const uint8_t *head, size_t size)
     return name > 4 && strncasecmp((const char *)head + name - 4, ".ovf", 4) == 0;
 }
 
+/* Skips blanks, comments and an XML declaration, and returns where the first tag may begin. */
+static size_t skip_prolog(const uint8_t *head, size_t size, size_t at)
+{
+    for (;;) {
+        while (at < size && strchr(" \t\r\n", head[at]) != NULL && head[at] != 0) {
+            at++;
+        }
+        bool comment = size - at >= 4 && memcmp(head + at, "<!--", 4) == 0;
+        bool declaration = size - at >= 5 && memcmp(head + at, "<?xml", 5) == 0;
+        const char *end = comment ? "-->" : "?>";
+        const uint8_t *found =
+            comment || declaration ? memmem(head + at, size - at, end, strlen(end)) : NULL;
+        if (found == NULL) {
+            return at;
+        }
+        at = (size_t)(found - head) + strlen(end);
+    }
+}
+
 /* A server may answer a download that needs a login with an HTML page. */
 static bool is_page(const uint8_t *head, size_t size)
 {
-    static const char *const words[] = {"<!doctype html", "<html", "<head"};
-    size_t at = size >= 3 && memcmp(head, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-    while (at < size && strchr(" \t\r\n", head[at]) != NULL && head[at] != 0) {
-        at++;
-    }
+    static const char *const words[] = {"<!doctype html", "<html",   "<head", "<body",
+                                        "<meta ",         "<script", "<title"};
+    size_t at = skip_prolog(head, size, size >= 3 && memcmp(head, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
     for (size_t n = 0; n < sizeof(words) / sizeof(words[0]); n++) {
         size_t length = strlen(words[n]);
         if (size - at >= length && strncasecmp((const char *)head + at, words[n], length) == 0) {
@@ -188,10 +205,10 @@ struct data_type inspect_other_by_ending(const char *path)
 struct data_type inspect_other_type(const uint8_t *head, size_t size)
 {
     struct data_type type = usual_packing(head, size);
-    if (type.kind == DATA_UNREMARKABLE) {
-        type = find_start(documents, array_len(documents), head, size);
+    if (type.kind != DATA_UNREMARKABLE) {
+        return type;
     }
-    return type.kind == DATA_UNREMARKABLE && is_page(head, size) ? page : type;
+    return is_page(head, size) ? page : find_start(documents, array_len(documents), head, size);
 }
 
 bool inspect_is_container(enum data_kind kind)

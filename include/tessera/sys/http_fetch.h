@@ -20,6 +20,8 @@ struct http_fetch_result {
     char location[4096]; /* header Location, "" if none or too long */
     int64_t retry_after; /* seconds, as the server says; 0: it does not */
     int64_t size;        /* bytes of the body that were given to on_data */
+    bool end_unproven; /* it ended with its connection, and neither a length nor a last chunk shows
+                          that it is whole */
 };
 
 struct http_fetch_options {

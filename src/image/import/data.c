@@ -9,6 +9,7 @@
 #include "image/upload/ledger.h"
 #include "tessera/base/log.h"
 #include "tessera/inspect/other.h"
+#include "tessera/model/reason.h"
 
 /* --- what the pipeline reports -------------------------------------------------------------- */
 
@@ -87,12 +88,35 @@ static int check_machine(const struct import_job *job, struct err *err)
         is.name, is.name);
 }
 
+/* A server may answer with its login page, and a broken connection may look like the end of the
+ * file. A checksum has been compared by now, and shows that the user wants this very data. */
+static int check_download(const struct import_job *job, struct err *err)
+{
+    const struct inspect *i = pipeline_result(job->pipeline)->inspection.inspect;
+    if (job->kind != IMPORT_WEB || job->digests.count > 0) {
+        return 0;
+    }
+    if (job->download.is_web_page) {
+        return err_set(err, TSR_EMEDIA,
+                       "The server has sent an HTML page instead of an image. Perhaps the URL "
+                       "leads to a login, or to a page about the file.");
+    }
+    if (job->download.end_unproven && inspect_verdict(i)->missing_bytes > 0) {
+        return reason_set(err, TSR_EMEDIA, REASON_INCOMPLETE,
+                          "The download seems to have broken off: the server named no length, and "
+                          "the disk lacks at least %llu bytes at its end. If it is published "
+                          "like that, give its checksum.",
+                          (unsigned long long)inspect_verdict(i)->missing_bytes);
+    }
+    return 0;
+}
+
 static void on_sealed(void *arg)
 {
     struct import_job *job = arg;
     struct err err = {0};
     import_turn_end(job);
-    if (check_machine(job, &err) != 0) {
+    if (check_download(job, &err) != 0 || check_machine(job, &err) != 0) {
         import_job_check_data(job, err.code, &err);
         return;
     }
@@ -244,6 +268,16 @@ int import_data_store(struct import_job *job, const void *data, size_t size)
     return job->spooling ? import_convert_spool(job, rest, size - known) : 0;
 }
 
+/* The inspection skips kernels and most container formats, so a web page is recognized here. */
+static int detect(struct import_job *job, struct err *err)
+{
+    const struct buf *head = &job->unpack.in;
+    job->download.is_web_page =
+        head->size > 0 &&
+        inspect_other_type((const uint8_t *)head->data, head->size).kind == DATA_WEB_PAGE;
+    return import_unpack_detect(job, err);
+}
+
 bool import_data_write(struct import_job *job, const void *data, size_t size)
 {
     struct import_unpack *u = &job->unpack;
@@ -253,7 +287,7 @@ bool import_data_write(struct import_job *job, const void *data, size_t size)
     bool plain = u->detected && u->stream == NULL;
     int rv = plain ? import_unpack_pass(job, data, size, &err) : buf_append(&u->in, data, size);
     if (rv == 0 && !u->detected && u->in.size >= UNPACK_HEAD) {
-        rv = import_unpack_detect(job, &err);
+        rv = detect(job, &err);
     }
     import_job_check_data(job, rv, &err);
     if (u->stream != NULL && ready(job)) {
@@ -265,7 +299,7 @@ bool import_data_write(struct import_job *job, const void *data, size_t size)
 int import_data_end(struct import_job *job, struct err *err)
 {
     job->eof = true;
-    int rv = job->unpack.detected ? 0 : import_unpack_detect(job, err);
+    int rv = job->unpack.detected ? 0 : detect(job, err);
     if (rv == 0 && job->unpack.plain != NULL) {
         rv = plain_end(job->unpack.plain, err);
     }

@@ -219,6 +219,7 @@ static int data_reply(struct import_job *job, int status, const char *error,
     if (job->kind == IMPORT_REMOTE && job->total != -1 && job->received != (uint64_t)job->total) {
         return err_set(err, TSR_EEOF, "The data is not as long as the other region says it is.");
     }
+    job->download.end_unproven = reply->end_unproven;
     return import_data_end(job, err);
 }
 

@@ -190,6 +190,8 @@ static int store_output(struct import_job *job, struct err *err)
         }
         unpack_free(u->stream);
         u->stream = NULL;
+        /* The packed data has shown its own end. */
+        job->download.end_unproven = false;
     } else if (u->stalled) { /* it needs more input */
         buf_clear(&u->in);
         u->consumed = 0;

@@ -188,6 +188,7 @@ static void conclude(struct http_fetch *f, struct http_client_reply *reply, bool
     } else if (ends_here || (f->body.whole && (f->status == 0 || is_broken(f->status)))) {
         f->status = 0;
         reply->status = 200;
+        f->result.end_unproven = !f->body.whole;
     } else if (f->status == 0 &&
                (reply->status == 200 || (reply->status == 206 && f->body.got > 0))) {
         f->status = err_set(&f->err, TSR_EEOF, "the server sent only the first %lld bytes",

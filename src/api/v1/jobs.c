@@ -440,7 +440,7 @@ static void change_in_cluster(struct api_req *r, const char *action)
                      204);
 }
 
-/* The command does nothing if the import went to another host at the same moment. */
+/* The command does nothing if the import ended or went to another host at the same moment. */
 static void canceled(void *arg, int status, json_t *result, const struct err *err)
 {
     struct api_req *r = arg;
@@ -453,8 +453,13 @@ static void canceled(void *arg, int status, json_t *result, const struct err *er
     if (status != 0) {
         api_error(r, status, err);
     } else if (view != NULL && find_import(r, view, &task)) {
-        if (strcmp(json_str_or(task, "status", ""), "processing") == 0) {
+        const char *outcome = json_str_or(task, "status", "");
+        if (strcmp(outcome, "processing") == 0) {
             api_errorf(r, TSR_ECONFLICT, "The import has just moved to another host: try again.");
+        } else if (strcmp(outcome, "success") == 0) {
+            api_errorf(r, TSR_ECONFLICT,
+                       "The import has ended already, and the image is active. Delete the image "
+                       "if you do not want it.");
         } else {
             api_empty(r, 204);
         }

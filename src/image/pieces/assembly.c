@@ -216,10 +216,24 @@ static void on_fail(void *arg, int status, const struct err *err)
 
 static void advance(struct assembly *a);
 
+/* The supervisor reports that only in its next round. cancel.c relies on this look. */
+static bool was_canceled(const struct assembly *a)
+{
+    meta_view_auto_t *view = NULL;
+    struct pieces_upload stored = {0};
+    bool gone = meta_view_open(a->ctx->meta, &view) == 0 &&
+                pieces_get(view, a->upload.id, &stored) == TSR_ENOENT;
+    pieces_release(&stored);
+    return gone;
+}
+
 /* The image's formats are fixed now, but may have changed since the pipeline was opened. */
 static int on_begun(void *arg, const struct pipeline_image *image, struct err *err)
 {
     struct assembly *a = arg;
+    if (was_canceled(a)) {
+        return err_set(err, TSR_EGONE, "The upload was canceled.");
+    }
     if (!a->upload.stages && !pipeline_image_equal(image, a->pass.image)) {
         return err_set(err, TSR_EUNAVAILABLE, "The image was changed while its data was checked.");
     }

@@ -66,6 +66,31 @@ static void pieces_are_listed_for_who_wants_them(void **state)
     check(found > 0 && found <= kept());
 }
 
+/* The cancellation comes one step later each time, until the image is active before it. */
+static void a_cancellation_succeeds_only_if_the_image_gets_no_data(void **state)
+{
+    (void)state;
+    unsigned in_time = 0;
+    for (int rv = 0; rv == 0; in_time += rv == 0) {
+        struct upload_ids u = {0};
+        start(&u, PIECE);
+        check_ok(put(1, &u, 0, 1));
+        check_ok(seal(1, &u, NULL));
+        for (unsigned step = 0; step < in_time; step++) {
+            (void)virtual_step(&s.w.c.v, UINT64_MAX);
+        }
+        rv = end_it(&u);
+        virtual_sleep(&s.w.c.v, 3000);
+        if (rv == 0) {
+            check(image_is(u.image, "queued"));
+        } else {
+            check_code(rv, TSR_ECONFLICT);
+            check_data(&u, 1);
+        }
+    }
+    check(in_time > 10);
+}
+
 static void check_all_hosts_show(const struct upload_ids *u, bool moves)
 {
     for (unsigned host = 1; host <= HOSTS; host++) {
@@ -194,6 +219,7 @@ static void an_outcome_waits_for_room_in_the_log(void **state)
 
 TEST_MAIN(CASE(pieces_are_listed_for_who_wants_them),
           CASE(a_waiting_upload_shows_whether_its_queue_moves),
+          CASE(a_cancellation_succeeds_only_if_the_image_gets_no_data),
           CASE(a_host_that_stores_no_data_has_no_pieces),
           CASE(who_asks_is_told_why_a_host_cannot_answer),
           CASE(an_outcome_that_is_refused_is_told_again_after_a_pause),

@@ -139,6 +139,7 @@ static void look_run(struct work *work)
 {
     struct chunks *c = container_of(work, struct chunks, space_work);
     trash_upkeep(c);
+    quarantine_upkeep(c);
     chunks_watch_disks(c);
     packing_follow_disks(c);
     (void)disk_take(c, 0);

@@ -1,4 +1,4 @@
-/* The service's use of its store's trash and quarantine: trash.c and recall.c. */
+/* The service's use of its store's trash and quarantine: trash.c, quarantine.c and recall.c. */
 #ifndef CHUNK_RECALL_H
 #define CHUNK_RECALL_H
 
@@ -7,6 +7,7 @@
 #include "tessera/chunk.h"
 
 struct recall {
+    atomic_bool room_wanted; /* see chunks_quarantine_yield */
     atomic_bool running;
     atomic_bool wanted;  /* something has come back, and the index must learn of it */
     atomic_bool recount; /* files may be gone that the index does not know as lost */
@@ -36,5 +37,11 @@ size_t chunks_working_disks(struct chunks *c, struct chunk_store **out);
 void trash_serve(struct chunks *c);
 /* Blocking, every few seconds: notices what others did to the folders, and keeps space free. */
 void trash_upkeep(struct chunks *c);
+
+/* Blocking: deletes the damaged files of a chunk whose good bytes the caller has. Returns the bytes
+ * that they took. */
+int64_t quarantine_delete(struct chunks *c, const struct chunk_id *id);
+/* Blocking, every few seconds: does what chunks_quarantine_yield has asked for. */
+void quarantine_upkeep(struct chunks *c);
 
 #endif

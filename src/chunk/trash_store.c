@@ -194,6 +194,30 @@ int trash_store_purge(struct chunk_store *s, const struct chunk_trash_entry *ent
     return rv;
 }
 
+struct file_list *trash_store_damaged_files(struct chunk_store *s)
+{
+    return file_list_of(of(s), FILE_LIST_QUARANTINE);
+}
+
+int64_t trash_store_delete_damaged(struct chunk_store *s, const struct chunk_id *id)
+{
+    struct file_store *fs = of(s);
+    struct file_list_item item = start_of(FILE_LIST_QUARANTINE, CHUNK_DATA, id);
+    int64_t freed = 0;
+    pthread_mutex_lock(&fs->trash.moving);
+    while (file_list_next(trash_store_damaged_files(s), &item)) {
+        char path[PATH_MAX_BYTES];
+        struct fs_stat st;
+        item_path(fs, FILE_LIST_QUARANTINE, &item, path);
+        if (fs_stat(fs->fs, path, &st) == 0 && fs_unlink(fs->fs, path) == 0) {
+            file_list_remove(trash_store_damaged_files(s), &item);
+            freed += st.blocks * BLOCK;
+        }
+    }
+    pthread_mutex_unlock(&fs->trash.moving);
+    return freed;
+}
+
 static bool first_to_go(struct chunk_store *s, struct file_list_item *out)
 {
     chunk_store_need_cb lacks = of(s)->trash.lacks;

@@ -58,6 +58,10 @@ void trash_store_clear(struct chunk_store *s, enum chunk_kind kind, const struct
 int trash_store_quarantine(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
 /* Moves a withheld file to the quarantine, because another disk has got a good copy. */
 void trash_store_give_up(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id);
+/* These two concern the damaged files in the quarantine. The first one does not block. */
+struct file_list *trash_store_damaged_files(struct chunk_store *s);
+/* Deletes those of @id, and returns the bytes that they took. */
+int64_t trash_store_delete_damaged(struct chunk_store *s, const struct chunk_id *id);
 int trash_store_find(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                      chunk_store_need_cb need, void *arg, struct chunk_place *out);
 /* Moves a file of the trash of @s into that of @to, if it fits there without a purge. Else

@@ -25,6 +25,7 @@
 #include "tessera/base/map.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/packing.h"
+#include "tessera/chunk/quarantine.h"
 
 enum { SEAL_ROUNDS = 3, BUDGET_AGAIN_MS = 200 };
 
@@ -79,6 +80,7 @@ static void end(struct repair *r, int status)
     *r->o.lost = status != 0 && r->sources.nowhere && !r->sources.hidden;
     if (status == TSR_ENOSPC) {
         *r->o.needs = needs(r);
+        chunks_quarantine_yield(r->o.ctx->chunks);
     }
     budget_end(&r->budget, status, loop_now_ms(r->o.ctx->loop));
     struct repair_kept *kept = r->o.kept;
@@ -144,7 +146,7 @@ static void sealed_cb(struct chunk_seal *req, int status)
     if (status == TSR_ENOENT && !r->canceled && ++r->rounds < SEAL_ROUNDS) {
         r->asked = 0; /* something disappeared meanwhile, so check again */
         r->missing_count = r->next_missing = 0;
-        r->distinct.n = r->missing_bytes.n = 0;
+        r->distinct.n = r->missing_bytes.n = r->damaged_bytes.n = 0;
         space_seen_free(&r->seen);
         ask_slice(r);
         return;
@@ -207,8 +209,10 @@ static struct space_cost cost_here(const struct repair *r)
     struct space_data data =
         space_of_record((struct plain_bytes){(int64_t)r->manifest.size}, r->o.stored, SPACE_EITHER);
     data.distinct = r->distinct;
-    return space_cost(&data, (struct space_host){.form = chunks_form(r->o.ctx->chunks),
-                                                 .has = {r->distinct.n - r->missing_bytes.n}});
+    /* A chunk takes the room of its damaged file, if it must. */
+    struct plain_bytes has = {r->distinct.n - r->missing_bytes.n + r->damaged_bytes.n};
+    return space_cost(&data,
+                      (struct space_host){.form = chunks_form(r->o.ctx->chunks), .has = has});
 }
 
 /* The first chunks of a trial must be a fair sample of all. */
@@ -264,8 +268,10 @@ static void have_cb(struct chunk_have *req, int status)
     r->from_trash += req->from_trash;
     for (size_t i = 0; i < req->id_count; i++) {
         if (!r->present[i]) {
+            int64_t size = (int64_t)manifest_chunk_size(&r->manifest, r->at[i]);
             r->missing[r->missing_count++] = r->at[i];
-            r->missing_bytes.n += (int64_t)manifest_chunk_size(&r->manifest, r->at[i]);
+            r->missing_bytes.n += size;
+            r->damaged_bytes.n += chunks_quarantine_has(r->o.ctx->chunks, &r->ids[i]) ? size : 0;
         }
     }
     ask_slice(r);

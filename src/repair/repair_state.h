@@ -53,6 +53,7 @@ struct repair {
     uint32_t asked;                             /* how many chunks of the manifest were asked for */
     struct space_seen seen;                     /* of those */
     struct plain_bytes distinct, missing_bytes; /* of those too */
+    struct plain_bytes damaged_bytes;           /* of the missing ones that are in the quarantine */
     uint32_t *missing;
     uint32_t missing_count, next_missing;
     struct id_set stored_by_others; /* since this repair has begun */

@@ -334,6 +334,50 @@ static void a_full_disk_takes_what_fits_without_its_trash(void **state)
     }
 }
 
+static void quarantine(unsigned n)
+{
+    char path[PATH];
+    unsigned disk = locate(n, path);
+    check(sim_fs_flip(disks[disk], path, 9, 1));
+    check_code(env_get(&e, n), TSR_ECORRUPT);
+    check_int(files_in("quarantine", n), 1);
+}
+
+static void on_a_full_disk_a_good_chunk_takes_the_room_of_its_damaged_file(void **state)
+{
+    (void)state;
+    EACH_LAYOUT
+    {
+        upload(1);
+        quarantine(2);
+        quarantine(4);
+        limit(0);
+        check_code(env_put(&e, 2, 9), TSR_ENOSPC);
+        check_ok(env_put(&e, 2, 2));
+        check_ok(env_get(&e, 2));
+        check_int(files_in("quarantine", 2), 0);
+        settle();
+        check_int(files_in("quarantine", 4), 1); /* it may be all that is left of that chunk */
+    }
+}
+
+static void a_damaged_file_that_was_replaced_stays_until_its_room_is_needed(void **state)
+{
+    (void)state;
+    EACH_LAYOUT
+    {
+        upload(1);
+        quarantine(2);
+        check_ok(env_put(&e, 2, 2));
+        limit(0);
+        check_int(files_in("quarantine", 2), 1);
+        check_code(env_put(&e, 2, 9), TSR_ENOSPC);
+        settle();
+        check_ok(env_put(&e, 2, 9));
+        check_whole();
+    }
+}
+
 static void room_takes_what_is_due_soonest_and_what_others_need_last(void **state)
 {
     (void)state;
@@ -772,6 +816,8 @@ int main(void)
         cmocka_unit_test(what_a_wrong_clock_has_dated_goes_when_it_was_kept_for_the_whole_time),
         cmocka_unit_test(a_file_that_is_being_deleted_no_longer_counts_as_trash),
         cmocka_unit_test(a_full_disk_takes_what_fits_without_its_trash),
+        cmocka_unit_test(on_a_full_disk_a_good_chunk_takes_the_room_of_its_damaged_file),
+        cmocka_unit_test(a_damaged_file_that_was_replaced_stays_until_its_room_is_needed),
         cmocka_unit_test(room_takes_what_is_due_soonest_and_what_others_need_last),
         cmocka_unit_test(room_spares_what_this_host_lacks),
         cmocka_unit_test(a_disk_that_withholds_a_file_is_not_drained),

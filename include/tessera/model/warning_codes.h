@@ -296,6 +296,12 @@
       "Correct the deployment tool that wrote them, and register the service again. If the "       \
       "change is meant, undo the registration: see docs/keystone.md.",                             \
       "Correct Keystone's catalog", "openstack endpoint list --service image")                     \
+    X(CATALOG_HOST_DOWN, WARNING,                                                                  \
+      "Keystone's catalog names a host that is down or was removed, so clients that use the "      \
+      "catalog fail.",                                                                             \
+      "Start the host, or run `tessera keystone register` on one that is up, with the same "       \
+      "options as before. A virtual IP avoids this: see docs/endpoint.md.",                        \
+      "Take %s out of Keystone's catalog", "tessera keystone register")                            \
     X(WEBHOOK_FAILS, WARNING,                                                                      \
       "The receiver at `webhook_url` has accepted no message for a minute or longer. The text "    \
       "says why, and how many messages are queued. Messages older than `webhook_keep_ms` are "     \

@@ -210,6 +210,16 @@ static void limit_by_address(struct service *service, const struct service_facts
     }
 }
 
+/* Logins go to Keystone, and only clients that are given a host's address get further. */
+static void limit_by_catalog(struct service *service, const struct service_facts *facts)
+{
+    for (size_t i = SERVICE_DOWNLOAD; i < SERVICE_ACTIONS && facts->catalog_host_down; i++) {
+        if (service->answers[i].level == SERVICE_YES) {
+            service->answers[i] = partly("Keystone's catalog sends clients to a host that is down");
+        }
+    }
+}
+
 /* Old reports prove nothing about other hosts. The holder of the virtual IP needs them only to
  * answer for uploads. */
 static void limit_by_reports(struct service *service, const struct service_facts *facts)
@@ -243,6 +253,7 @@ struct service service_assess(const struct service_facts *facts)
         }
     }
     limit_by_address(&service, facts);
+    limit_by_catalog(&service, facts);
     limit_by_reports(&service, facts);
     return service;
 }

@@ -45,7 +45,8 @@ struct service_facts {
     bool reports_outdated;      /* this host gets none from its leader */
     bool only_open_connections; /* they could carry an upload, and no new ones can be made */
     bool superseded, removed;
-    bool keystone; /* users log in elsewhere */
+    bool catalog_host_down; /* Keystone sends clients to a host that is down */
+    bool keystone;          /* users log in elsewhere */
     /* the image hosts that are up, and those of them that clients cannot reach */
     unsigned hosts, hosts_unreachable;
     bool full_host_in_use;                  /* clients get to a host that cannot commit */

@@ -169,6 +169,7 @@ static struct service_facts read_facts(struct cluster *c, enum quorum quorum,
         .metadata_awaited = t->count == 0,
         .hosts = host_set_size(image_hosts_up(c, t)),
         .hosts_unreachable = count_warnings(warnings, WARNING_API_UNREACHABLE),
+        .catalog_host_down = count_warnings(warnings, WARNING_CATALOG_HOST_DOWN) > 0,
         .data_lost = count_warnings(warnings, WARNING_DATA_LOST) > 0,
     };
     if (facts.address == ADDRESS_NONE) {

@@ -55,6 +55,14 @@ const struct known_token *keystone_cache_get(struct known_tokens *known, const u
     return token;
 }
 
+void keystone_cache_drop(struct known_tokens *known, const uint8_t digest[32])
+{
+    struct known_token *token = map_get(&known->map, digest, 32);
+    if (token != NULL) {
+        drop(known, token);
+    }
+}
+
 void keystone_cache_put(struct known_tokens *known, struct known_token *token)
 {
     struct known_token *old = map_get(&known->map, token->digest, sizeof(token->digest));

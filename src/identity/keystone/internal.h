@@ -59,6 +59,7 @@ void keystone_cache_free(struct known_tokens *known);
 const struct known_token *keystone_cache_get(struct known_tokens *known, const uint8_t digest[32]);
 /* Takes @token and frees it later. A token with the same digest is replaced. */
 void keystone_cache_put(struct known_tokens *known, struct known_token *token);
+void keystone_cache_drop(struct known_tokens *known, const uint8_t digest[32]);
 void keystone_cache_token_free(struct known_token *token);
 
 /* --- keystone/pace.c: the queue of look-ups. Pure, under keystone->lock ----------------------- */
@@ -165,6 +166,10 @@ struct keystone {
     pthread_mutex_t
         login_lock; /* one login at a time; only threads of the pool hold it during a login */
 };
+
+/* keystone.c: this host has passed on a request to revoke @token, so Keystone must be asked about
+ * it again. @is_revoked: Keystone has confirmed it, which overrules a look-up that is under way. */
+void keystone_forget(struct keystone *k, const char *token, bool is_revoked);
 
 struct keystone_request {
     const char *method, *path; /* path: after "/v3" */

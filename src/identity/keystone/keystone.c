@@ -31,6 +31,7 @@ struct keystone_flight {
     struct keystone *k;
     uint8_t digest[32];
     bool expired; /* also accept it after its end */
+    bool revoked; /* since it began; under the lock */
     struct keystone_turn turn;
     struct list waiters;
     char token[];
@@ -439,6 +440,7 @@ static void flight_run(struct work *work)
     (void)map_del(&k->flights, f->digest, sizeof(f->digest));
     keystone_pace_ended(&k->pace, &f->turn, token != NULL, loop_now_ms(k->o.loop));
     if (token != NULL) {
+        token->good = token->good && !f->revoked;
         keystone_cache_put(&k->known, token);
     }
     start_flights(k);
@@ -448,6 +450,21 @@ static void flight_run(struct work *work)
     }
     pthread_mutex_unlock(&k->lock);
     flight_free(f);
+}
+
+void keystone_forget(struct keystone *k, const char *token, bool is_revoked)
+{
+    pthread_mutex_lock(&k->lock);
+    for (int expired = 0; expired <= 1; expired++) {
+        uint8_t digest[32];
+        digest_token(token, expired != 0, digest);
+        keystone_cache_drop(&k->known, digest);
+        struct keystone_flight *f = map_get(&k->flights, digest, sizeof(digest));
+        if (f != NULL && is_revoked) {
+            f->revoked = true;
+        }
+    }
+    pthread_mutex_unlock(&k->lock);
 }
 
 /* The check has waited for one time-out. Under the lock. */

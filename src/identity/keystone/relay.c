@@ -4,6 +4,8 @@
  * user's domain does, so one domain gets only half of these threads. */
 #include "tessera/identity/keystone_relay.h"
 
+#include <string.h>
+
 #include "identity/keystone/internal.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
@@ -44,6 +46,10 @@ static void relay_run(struct work *work)
                                  .deadline_ms = keystone_deadline(k)};
     relay->err = (struct err){0};
     relay->status = keystone_call(k, &q, &relay->reply, &relay->err);
+    /* A logout may have taken effect although its reply was lost. */
+    if (strcmp(relay->method, "DELETE") == 0 && relay->subject != NULL) {
+        keystone_forget(k, relay->subject, relay->status == 0 && relay->reply.status == 204);
+    }
 }
 
 static void relay_done(struct work *work)

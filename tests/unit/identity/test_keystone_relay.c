@@ -125,6 +125,70 @@ static void a_users_call_neither_begins_nor_ends_the_warning(void **state)
     check(!keystone_works(k, text, sizeof(text)));
 }
 
+static void verdict_cb(struct keystone_check *check, int status)
+{
+    *(int *)check->arg = status;
+}
+
+static int verdict_on(const char *token)
+{
+    int status = TSR_EAGAIN;
+    struct keystone_check check = {.loop = loop, .token = token, .cb = verdict_cb, .arg = &status};
+    int rv = keystone_check(k, &check);
+    sim_run_for(sim, 100);
+    return rv == TSR_EAGAIN ? status : rv;
+}
+
+static void add_token(const char *token)
+{
+    json_object_set_new(ks.tokens, token,
+                        json_pack("{s:{s:s,s:s},s:s}", "user", "id", "u", "name", "n", "expires_at",
+                                  time_in(3600)));
+}
+
+static void begin_logout(struct passed *p, const char *token)
+{
+    *p = (struct passed){.relay = {.loop = loop,
+                                   .method = "DELETE",
+                                   .path = "/auth/tokens",
+                                   .token = token,
+                                   .subject = token,
+                                   .cb = passed_cb,
+                                   .arg = p}};
+    ks.status = 204;
+    ks.once = true;
+    check_ok(keystone_relay_start(k, &p->relay));
+}
+
+static void a_logout_ends_what_is_remembered_of_its_token(void **state)
+{
+    (void)state;
+    struct passed p;
+    add_token("leaves");
+    add_token("stays");
+    check_ok(verdict_on("leaves"));
+    check_ok(verdict_on("stays"));
+    json_object_clear(ks.tokens);
+    begin_logout(&p, "leaves");
+    sim_run_for(sim, 100);
+    http_client_reply_free(&p.relay.reply);
+    check_code(verdict_on("leaves"), TSR_EUNAUTHORIZED);
+    check_ok(verdict_on("stays"));
+}
+
+/* Keystone's answer to the look-up is from before the logout, but arrives after it. */
+static void a_logout_overrules_a_look_up_that_is_under_way(void **state)
+{
+    (void)state;
+    struct passed p;
+    add_token("leaves");
+    begin_logout(&p, "leaves");
+    check_code(verdict_on("leaves"), TSR_EUNAUTHORIZED);
+    check_int(p.relay.reply.status, 204);
+    check_int(ks.looked_up, 1);
+    http_client_reply_free(&p.relay.reply);
+}
+
 static void so_many_at_a_time_and_no_more(void **state)
 {
     (void)state;
@@ -183,4 +247,6 @@ static void a_domain_that_hangs_leaves_room_for_others(void **state)
 #define with(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 TEST_MAIN(with(a_call_has_the_users_token_and_no_other),
           with(a_users_call_neither_begins_nor_ends_the_warning),
-          with(so_many_at_a_time_and_no_more), with(a_domain_that_hangs_leaves_room_for_others))
+          with(a_logout_ends_what_is_remembered_of_its_token),
+          with(a_logout_overrules_a_look_up_that_is_under_way), with(so_many_at_a_time_and_no_more),
+          with(a_domain_that_hangs_leaves_room_for_others))

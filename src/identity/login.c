@@ -34,6 +34,7 @@ struct login {
     struct login_ask ask;
     /* whose failures are counted: the user's, and the user's from this client */
     uint64_t who, who_from;
+    bool ignores_lockout;
     struct hashing_turn turn;
     char user_id[IDENTITY_ID_MAX + 1];
     char appcred_id[IDENTITY_ID_MAX + 1], appcred_project[IDENTITY_ID_MAX + 1];
@@ -131,6 +132,13 @@ static int find_user(struct meta_view *view, struct login *l)
     return rv;
 }
 
+static bool ignores_lockout(struct meta_view *view, const char *user_id)
+{
+    json_auto_t *user = NULL;
+    return user_id[0] != '\0' && meta_dir_get(view, DIR_USER, user_id, &user) == 0 &&
+           json_bool(json_obj(user, "options"), "ignore_lockout_failure_attempts", false);
+}
+
 /* A missing user does not end the login here, because it must take the same time. */
 static int find_subject(struct login *l)
 {
@@ -146,6 +154,7 @@ static int find_subject(struct login *l)
         (void)str_copy(domain, sizeof(domain),
                        n->domain_id != NULL ? n->domain_id : n->domain_name);
     }
+    l->ignores_lockout = ignores_lockout(view, l->user_id);
     meta_view_close(view);
     /* Failures are counted in the same way whether or not the user exists, once for each name and
      * domain. */
@@ -295,13 +304,13 @@ static int grant(struct login *l)
 
 /* --- steps ---------------------------------------------------------------------------------- */
 
-/* The first release stored application credentials whose secret is empty. Nobody may use them,
- * because their ids are no secrets. */
+/* Earlier releases stored empty passwords and secrets. Nobody may use them, because names and ids
+ * are no secrets. */
 static void run_hash(struct work *work)
 {
     struct login *l = login_of(work);
     size_t length = strnlen(l->ask.secret, PASSWORD_BYTES_MAX + 1);
-    bool sane = length <= PASSWORD_BYTES_MAX && (length > 0 || l->ask.method != LOGIN_APPCRED);
+    bool sane = length > 0 && length <= PASSWORD_BYTES_MAX;
     int rv = password_verify(sane ? l->ask.secret : "", l->stored);
     l->status = sane ? rv : TSR_EUNAUTHORIZED;
 }
@@ -330,6 +339,9 @@ static int check_failures(struct login *l)
 {
     struct identity *id = l->req->identity;
     uint64_t now = loop_now_ms(l->req->loop);
+    if (l->ignores_lockout) {
+        return 0;
+    }
     if (failures_exceeded(id, l->who_from, FAILURES_MAX, now) ||
         failures_exceeded(id, l->who, FAILURES_ALL_MAX, now)) {
         return err_set(&l->err, TSR_ETOOMANY, "Too many failed logins. Try again in a minute.");

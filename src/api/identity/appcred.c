@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/request.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
 
@@ -162,19 +164,51 @@ static const char *chosen_secret(struct api_req *r, json_t *given)
     return json_str(given, "secret");
 }
 
-static void create_with(struct api_req *r, const char *hash)
+/* The caller may have been disabled while the secret was hashed, or may be before the command is
+ * applied. So the command depends on the entries behind the caller's token, and the token is
+ * checked again after they were read. False: the reply was made. */
+static bool depend_on_caller(struct api_req *r, json_t *commands)
 {
+    const struct {
+        enum dir_kind kind;
+        const char *id;
+    } parents[] = {{DIR_USER, r->caller.user_id},
+                   {DIR_PROJECT, r->caller.project_id},
+                   {DIR_APPCRED, r->caller.appcred_id}};
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return false;
+    }
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < array_len(parents) && parents[i].id[0] != '\0'; i++) {
+        json_auto_t *record = NULL;
+        rv = meta_dir_get(view, parents[i].kind, parents[i].id, &record);
+        if (rv == 0) {
+            ident_depend_on(commands, parents[i].kind, record);
+        }
+    }
+    meta_view_close(view);
+    if (rv != 0) {
+        api_error(r, rv == TSR_ENOENT ? TSR_EUNAUTHORIZED : rv, NULL);
+        return false;
+    }
+    return api_token_again(r);
+}
+
+static void create_with(struct api_req *r, const char *hash, json_t *unused)
+{
+    (void)unused;
     char id[ID_HEX + 1], conflict[ERR_MSG_SIZE];
     const json_t *given = json_obj(r->body, "application_credential");
     const char *name = json_str_or(given, "name", "");
     int64_t expires = 0;
-    json_t *roles, *rules = NULL, *puts = NULL;
-    if (!fields_ok(r, given, &expires) || !ident_access_rules(r, given, &rules, &puts)) {
+    json_auto_t *commands = json_array(), *rules = NULL, *puts = NULL;
+    if (!depend_on_caller(r, commands) || !fields_ok(r, given, &expires) ||
+        !ident_access_rules(r, given, &rules, &puts)) {
         return;
     }
-    if ((roles = wanted_roles(r, given)) == NULL) {
-        json_decref(rules);
-        json_decref(puts);
+    json_t *roles = wanted_roles(r, given);
+    if (roles == NULL) {
         return;
     }
     ident_new_id(r, id);
@@ -187,7 +221,8 @@ static void create_with(struct api_req *r, const char *hash)
         (void)json_set_int(record, "expires_at", expires);
     }
     if (rules != NULL) {
-        (void)json_object_set_new(record, "access_rules", rules);
+        (void)json_object_set(record, "access_rules", rules);
+        (void)json_array_extend(commands, puts);
     }
     json_t *shown = appcred_json(r, record);
     (void)json_set_str(shown, "secret", json_str(given, "secret"));
@@ -195,13 +230,10 @@ static void create_with(struct api_req *r, const char *hash)
                    "Conflict occurred attempting to store application credential - Duplicate entry "
                    "found with name %.64s.",
                    name);
-    json_t *command = ident_put(DIR_APPCRED, id, record, "absent");
-    if (puts != NULL) {
-        (void)json_array_append_new(puts, command);
-        command = json_pack("{s:s,s:o}", "op", "batch", "commands", puts);
-    }
+    (void)json_array_append_new(commands, ident_put(DIR_APPCRED, id, record, "absent"));
     ident_submit(
-        r, &(struct ident_change){.command = command,
+        r, &(struct ident_change){.command = ident_batch(json_incref(commands)),
+                                  .several = true,
                                   .status = 201,
                                   .secret = true,
                                   .reply = json_pack("{s:o}", "application_credential", shown),
@@ -228,7 +260,7 @@ void ident_appcred_create(struct api_req *r)
         api_error(r, TSR_ENOMEM, NULL);
         return;
     }
-    ident_hash(r, secret, create_with);
+    ident_hash(r, secret, NULL, create_with);
 }
 
 void ident_appcred_delete(struct api_req *r)

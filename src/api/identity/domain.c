@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tessera/meta/directory.h"
+
 static const char default_domain[] = "default";
 
 json_t *ident_domain_json(struct api_req *r, const json_t *record)
@@ -62,16 +64,15 @@ void ident_domain_get(struct api_req *r)
 
 static bool fields_ok(struct api_req *r, const json_t *given)
 {
-    const json_t *options = json_object_get(given, "options"),
-                 *tags = json_object_get(given, "tags");
+    const json_t *tags = json_object_get(given, "tags");
     if (!ident_name_field(r, given, IDENT_SHORT_NAME_MAX) ||
         !ident_text_field(r, given, "description", 4096) ||
         !ident_bytes_field(r, given, "explicit_domain_id", ID_HEX) ||
         !ident_bool_field(r, given, "enabled")) {
         return false;
     }
-    if ((options != NULL && !json_is_object(options)) || (tags != NULL && !json_is_array(tags))) {
-        api_errorf(r, TSR_EINVAL, "Invalid input for field 'options' or 'tags'.");
+    if (tags != NULL && !json_is_array(tags)) {
+        api_errorf(r, TSR_EINVAL, "Invalid input for field 'tags'.");
         return false;
     }
     return true;
@@ -79,13 +80,14 @@ static bool fields_ok(struct api_req *r, const json_t *given)
 
 static void copy_fields(const json_t *given, json_t *record)
 {
-    static const char *const keys[] = {"name", "description", "enabled", "tags", "options"};
+    static const char *const keys[] = {"name", "description", "enabled", "tags"};
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         json_t *value = json_object_get(given, keys[i]);
         if (value != NULL && !json_is_null(value)) {
             (void)json_object_set(record, keys[i], value);
         }
     }
+    ident_options_merge(given, record);
     ident_extra_put(given, NULL, record);
 }
 
@@ -112,7 +114,8 @@ void ident_domain_create(struct api_req *r)
     char id[ID_HEX + 1];
     const json_t *given;
     if (!ident_admin(r, "identity:create_domain") || (given = ident_body(r, "domain")) == NULL ||
-        !fields_ok(r, given) || !ident_name_fresh(r, given, NULL)) {
+        !fields_ok(r, given) || !ident_options_ok(r, DIR_DOMAIN, given, NULL) ||
+        !ident_name_fresh(r, given, NULL)) {
         return;
     }
     if (json_str(given, "name") == NULL) {
@@ -140,7 +143,8 @@ void ident_domain_update(struct api_req *r)
         !fields_ok(r, given) || (record = ident_read(r, DIR_DOMAIN, r->args[0])) == NULL) {
         return;
     }
-    if (!ident_name_fresh(r, given, record)) {
+    if (!ident_options_ok(r, DIR_DOMAIN, given, record) || !ident_name_fresh(r, given, record) ||
+        !ident_updatable(r, DIR_DOMAIN, record, given)) {
         json_decref(record);
         return;
     }
@@ -157,6 +161,28 @@ void ident_domain_update(struct api_req *r)
     put_domain(r, record, "present", 200);
 }
 
+/* False: the reply was made. */
+static bool projects_deletable(struct api_req *r, const char *domain)
+{
+    json_auto_t *projects = NULL;
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return false;
+    }
+    int rv = meta_dir_in(view, DIR_PROJECT, domain, &projects);
+    meta_view_close(view);
+    if (rv != 0) {
+        api_error(r, rv, NULL);
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(projects); i++) {
+        if (!ident_deletable(r, DIR_PROJECT, json_array_get(projects, i))) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Deletes the domain with its users and projects. Their images stay, and belong to projects on
  * which nobody has a role. */
 void ident_domain_delete(struct api_req *r)
@@ -164,7 +190,8 @@ void ident_domain_delete(struct api_req *r)
     char missing[ERR_MSG_SIZE];
     json_auto_t *record = NULL;
     if (!ident_admin(r, "identity:delete_domain") ||
-        (record = ident_read(r, DIR_DOMAIN, r->args[0])) == NULL) {
+        (record = ident_read(r, DIR_DOMAIN, r->args[0])) == NULL ||
+        !ident_deletable(r, DIR_DOMAIN, record)) {
         return;
     }
     bool enabled = json_bool(record, "enabled", true);
@@ -173,8 +200,11 @@ void ident_domain_delete(struct api_req *r)
                    "Cannot delete a domain that is enabled, please disable it first.");
         return;
     }
+    if (!projects_deletable(r, r->args[0])) {
+        return;
+    }
     (void)snprintf(missing, sizeof(missing), "Could not find domain: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_DOMAIN, r->args[0]),
+    ident_submit(r, &(struct ident_change){.command = ident_delete_checked(DIR_DOMAIN, record),
                                            .status = 204,
                                            .missing = missing});
 }

@@ -91,6 +91,12 @@ void ident_new_id(struct api_req *r, char out[ID_HEX + 1]);
 /* One directory command. Takes @value. */
 json_t *ident_put(enum dir_kind kind, const char *id, json_t *value, const char *condition);
 json_t *ident_delete(enum dir_kind kind, const char *id);
+/* Deletes only the version of the entry that was read as @record. */
+json_t *ident_delete_checked(enum dir_kind kind, const json_t *record);
+/* Makes the batch @commands depend on the version of the entry that was read as @record, by putting
+ * it back unchanged. The version stays, so batches that depend on the same entry do not conflict.
+ * Submit the batch with `several`. */
+void ident_depend_on(json_t *commands, enum dir_kind kind, json_t *record);
 /* Makes one command of an array, which is taken. The command that the reply is about must be the
  * last one. */
 json_t *ident_batch(json_t *commands);
@@ -110,9 +116,10 @@ struct ident_change {
 };
 void ident_submit(struct api_req *r, const struct ident_change *change);
 
-/* Hashes @password (of r->body), and then calls @then(r, hash text). Failures are replied. */
-void ident_hash(struct api_req *r, const char *password,
-                void (*then)(struct api_req *r, const char *hash));
+/* Hashes @password (of r->body), and then calls @then with the hash's text and with @record, which
+ * may be NULL. Failures are replied. */
+typedef void ident_hashed_fn(struct api_req *r, const char *hash, json_t *record);
+void ident_hash(struct api_req *r, const char *password, json_t *record, ident_hashed_fn *then);
 
 /* Checks fields of request bodies. If the type or length is wrong, it replies 400 and returns
  * false. */
@@ -171,8 +178,9 @@ void ident_project_update(struct api_req *r);
 void ident_project_delete(struct api_req *r);
 /* The project of the request if the caller may change it. NULL: the reply was made. */
 json_t *ident_project_to_change(struct api_req *r, const char *action);
-/* Stores the changed record (taken) and replies with @reply (taken; NULL: without a body). */
-void ident_project_put(struct api_req *r, json_t *record, const char *condition, int status,
+/* Stores the record (taken) and replies with @reply (taken; NULL: without a body). @domain is the
+ * record of a new project's domain, or NULL if the project exists. */
+void ident_project_put(struct api_req *r, json_t *record, json_t *domain, int status,
                        json_t *reply);
 /* Whether @given has "tags" as a project may have, or none. If not, the reply was made. */
 bool ident_project_tags_ok(struct api_req *r, const json_t *given);
@@ -185,6 +193,18 @@ json_t *ident_project_read(struct api_req *r, const char *action);
  * NULL. */
 void ident_extra_put(const json_t *given, const char *const *own, json_t *record);
 void ident_extra_show(const json_t *record, json_t *shown);
+
+/* identity/options.c. False: the reply was made. */
+/* Checks the "options" of @given, for the entry @record or for a new one (NULL). */
+bool ident_options_ok(struct api_req *r, enum dir_kind kind, const json_t *given,
+                      const json_t *record);
+void ident_options_merge(const json_t *given, json_t *record);
+bool ident_option_is_set(const json_t *record, const char *name);
+/* An immutable project or domain allows only a change that lifts this option and sets nothing else.
+ * @given is NULL for a change of its tags. */
+bool ident_updatable(struct api_req *r, enum dir_kind kind, const json_t *record,
+                     const json_t *given);
+bool ident_deletable(struct api_req *r, enum dir_kind kind, const json_t *record);
 
 /* identity/tags.c */
 void ident_tags_get(struct api_req *r);

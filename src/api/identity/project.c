@@ -295,20 +295,15 @@ bool ident_project_tags_ok(struct api_req *r, const json_t *given)
     return ok;
 }
 
-/* Checks the types of all fields that a project may have. */
-static bool fields_ok(struct api_req *r, const json_t *given)
+/* Checks the types of all fields that a project may have. @record is NULL for a new one. */
+static bool fields_ok(struct api_req *r, const json_t *given, const json_t *record)
 {
-    const json_t *options = json_object_get(given, "options");
     if (!ident_name_field(r, given, IDENT_SHORT_NAME_MAX) ||
         !ident_text_field(r, given, "description", 4096) ||
         !ident_bytes_field(r, given, "domain_id", IDENTITY_ID_MAX) ||
         !ident_bytes_field(r, given, "parent_id", IDENTITY_ID_MAX) ||
         !ident_bool_field(r, given, "enabled") || !ident_bool_field(r, given, "is_domain") ||
-        !ident_project_tags_ok(r, given)) {
-        return false;
-    }
-    if (options != NULL && !json_is_object(options)) {
-        api_errorf(r, TSR_EINVAL, "Invalid input for field 'options'.");
+        !ident_project_tags_ok(r, given) || !ident_options_ok(r, DIR_PROJECT, given, record)) {
         return false;
     }
     if (json_bool(given, "is_domain", false)) {
@@ -320,18 +315,18 @@ static bool fields_ok(struct api_req *r, const json_t *given)
 
 static void copy_fields(const json_t *given, json_t *record)
 {
-    static const char *const keys[] = {"name", "description", "enabled", "tags", "options"};
+    static const char *const keys[] = {"name", "description", "enabled", "tags"};
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         json_t *value = json_object_get(given, keys[i]);
         if (value != NULL && !json_is_null(value)) {
             (void)json_object_set(record, keys[i], value);
         }
     }
+    ident_options_merge(given, record);
     ident_extra_put(given, NULL, record);
 }
 
-void ident_project_put(struct api_req *r, json_t *record, const char *condition, int status,
-                       json_t *reply)
+void ident_project_put(struct api_req *r, json_t *record, json_t *domain, int status, json_t *reply)
 {
     char conflict[ERR_MSG_SIZE], missing[ERR_MSG_SIZE];
     const char *id = json_str_or(record, "id", "");
@@ -346,12 +341,19 @@ void ident_project_put(struct api_req *r, json_t *record, const char *condition,
                                   .bare = reply == NULL,
                                   .conflict = conflict,
                                   .missing = missing};
-    change.command = ident_put(DIR_PROJECT, id, record, condition);
+    json_t *commands = json_array();
+    if (domain != NULL) {
+        ident_depend_on(commands, DIR_DOMAIN, domain);
+        change.several = true;
+    }
+    (void)json_array_append_new(
+        commands, ident_put(DIR_PROJECT, id, record, domain != NULL ? "absent" : "present"));
+    change.command = ident_batch(commands);
     ident_submit(r, &change);
 }
 
 /* Replies with the project. */
-static void put_project(struct api_req *r, json_t *record, const char *condition, int status)
+static void put_project(struct api_req *r, json_t *record, json_t *domain, int status)
 {
     json_t *reply = json_pack("{s:o}", "project", ident_project_json(r, record));
     if (reply == NULL) {
@@ -359,7 +361,7 @@ static void put_project(struct api_req *r, json_t *record, const char *condition
         api_error(r, TSR_ENOMEM, NULL);
         return;
     }
-    ident_project_put(r, record, condition, status, reply);
+    ident_project_put(r, record, domain, status, reply);
 }
 
 void ident_project_create(struct api_req *r)
@@ -367,7 +369,7 @@ void ident_project_create(struct api_req *r)
     char id[ID_HEX + 1];
     const json_t *given;
     if (!ident_may_somewhere(r, IDENT_CHANGE, "identity:create_project") ||
-        (given = ident_body(r, "project")) == NULL || !fields_ok(r, given) ||
+        (given = ident_body(r, "project")) == NULL || !fields_ok(r, given, NULL) ||
         !ident_name_fresh(r, given, NULL)) {
         return;
     }
@@ -393,7 +395,7 @@ void ident_project_create(struct api_req *r)
     json_t *record = json_pack("{s:s,s:s,s:s,s:b,s:[],s:{}}", "id", id, "domain_id", domain,
                                "description", "", "enabled", 1, "tags", "options");
     copy_fields(given, record);
-    put_project(r, record, "absent", 201);
+    put_project(r, record, found, 201);
 }
 
 /* Whether somebody has a role there that an administrator of the domain could not take away. */
@@ -432,7 +434,8 @@ void ident_project_update(struct api_req *r)
 {
     json_t *record = ident_project_to_change(r, "identity:update_project");
     const json_t *given = record != NULL ? ident_body(r, "project") : NULL;
-    if (given == NULL || !fields_ok(r, given) || !ident_name_fresh(r, given, record)) {
+    if (given == NULL || !fields_ok(r, given, record) || !ident_name_fresh(r, given, record) ||
+        !ident_updatable(r, DIR_PROJECT, record, given)) {
         json_decref(record);
         return;
     }
@@ -447,18 +450,18 @@ void ident_project_update(struct api_req *r)
         identity_void_tokens(record, loop_wall_us(r->o->loop));
     }
     copy_fields(given, record);
-    put_project(r, record, "present", 200);
+    put_project(r, record, NULL, 200);
 }
 
 void ident_project_delete(struct api_req *r)
 {
     char missing[ERR_MSG_SIZE];
     json_auto_t *record = ident_project_to_change(r, "identity:delete_project");
-    if (record == NULL) {
+    if (record == NULL || !ident_deletable(r, DIR_PROJECT, record)) {
         return;
     }
     (void)snprintf(missing, sizeof(missing), "Could not find project: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_PROJECT, r->args[0]),
+    ident_submit(r, &(struct ident_change){.command = ident_delete_checked(DIR_PROJECT, record),
                                            .status = 204,
                                            .missing = missing});
 }

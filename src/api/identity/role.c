@@ -169,6 +169,23 @@ static int end_dead(struct meta_view *view, const struct grant *g, json_t *comma
                                        commands);
 }
 
+/* An assignment that outlived its user or its target could no longer be revoked. TSR_ENOENT: one of
+ * them was deleted since the check. */
+static int depend_on_ends(struct meta_view *view, const struct grant *g, json_t *commands)
+{
+    json_auto_t *user = NULL, *target = NULL;
+    enum dir_kind kind = g->scope == SCOPE_PROJECT ? DIR_PROJECT : DIR_DOMAIN;
+    int rv = meta_dir_get(view, DIR_USER, g->user, &user);
+    if (rv != 0) {
+        return rv;
+    }
+    ident_depend_on(commands, DIR_USER, user);
+    if (g->scope != SCOPE_SYSTEM && (rv = meta_dir_get(view, kind, g->target, &target)) == 0) {
+        ident_depend_on(commands, kind, target);
+    }
+    return rv;
+}
+
 void ident_grant_put(struct api_req *r)
 {
     char id[ASSIGNMENT_ID_MAX];
@@ -179,7 +196,10 @@ void ident_grant_put(struct api_req *r)
         return;
     }
     json_t *commands = json_array();
-    int rv = end_dead(view, &g, commands);
+    int rv = depend_on_ends(view, &g, commands);
+    if (rv == 0) {
+        rv = end_dead(view, &g, commands);
+    }
     meta_view_close(view);
     if (rv != 0) {
         json_decref(commands);

@@ -54,12 +54,12 @@ void ident_tag_get(struct api_req *r)
 static void put_tags(struct api_req *r, json_t *record, json_t *tags, int status)
 {
     (void)json_object_set_new(record, "tags", tags);
-    if (!ident_project_tags_ok(r, record)) {
+    if (!ident_project_tags_ok(r, record) || !ident_updatable(r, DIR_PROJECT, record, NULL)) {
         json_decref(record);
         return;
     }
     json_t *reply = status == 200 ? tags_json(r, record) : NULL;
-    ident_project_put(r, record, "present", status, reply);
+    ident_project_put(r, record, NULL, status, reply);
 }
 
 void ident_tags_put(struct api_req *r)

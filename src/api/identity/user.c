@@ -113,9 +113,9 @@ void ident_user_groups(struct api_req *r)
 
 /* --- fields --------------------------------------------------------------------------------- */
 
-static bool fields_ok(struct api_req *r, const json_t *given)
+/* @record is NULL for a new user. */
+static bool fields_ok(struct api_req *r, const json_t *given, const json_t *record)
 {
-    const json_t *options = json_object_get(given, "options");
     if (!ident_name_field(r, given, IDENTITY_NAME_MAX) ||
         !ident_bytes_field(r, given, "password", PASSWORD_MAX) ||
         !ident_bytes_field(r, given, "domain_id", IDENTITY_ID_MAX) ||
@@ -125,32 +125,37 @@ static bool fields_ok(struct api_req *r, const json_t *given)
         !ident_bool_field(r, given, "enabled")) {
         return false;
     }
-    if (options != NULL && !json_is_object(options)) {
-        api_errorf(r, TSR_EINVAL, "Invalid input for field 'options'.");
-        return false;
-    }
-    return true;
+    return ident_options_ok(r, DIR_USER, given, record);
+}
+
+/* NULL if @given sets none. An empty password would let everybody in, so it counts as none. */
+static const char *password_of(const json_t *given)
+{
+    const char *password = json_str_or(given, "password", "");
+    return password[0] != '\0' ? password : NULL;
 }
 
 /* null removes an optional text. */
 static void copy_fields(const json_t *given, json_t *record)
 {
     static const char *const own[] = {"default_project_id", "email", NULL};
-    static const char *const keys[] = {"name",  "enabled",     "default_project_id",
-                                       "email", "description", "options"};
+    static const char *const keys[] = {"name", "enabled", "default_project_id", "email",
+                                       "description"};
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
         json_t *value = json_object_get(given, keys[i]);
-        if (json_is_null(value) && i >= 2 && i <= 4) {
+        if (json_is_null(value) && i >= 2) {
             (void)json_object_del(record, keys[i]);
         } else if (value != NULL && !json_is_null(value)) {
             (void)json_object_set(record, keys[i], value);
         }
     }
+    ident_options_merge(given, record);
     ident_extra_put(given, own, record);
 }
 
 /* Deletes the application credentials of a disabled user, as Keystone does. Otherwise somebody who
- * had made one in the user's name could log in again when the user is enabled. */
+ * had made one in the user's name could log in again when the user is enabled. One may be stored
+ * just before the command that disables, so the command that enables deletes them too. */
 static int end_credentials(struct api_req *r, const char *user, json_t *commands)
 {
     meta_view_auto_t *view = NULL;
@@ -161,7 +166,9 @@ static int end_credentials(struct api_req *r, const char *user, json_t *commands
     return ident_appcred_end(view, user, NULL, 0, commands);
 }
 
-static void put_user(struct api_req *r, json_t *record, const char *condition, int status)
+/* Takes @record, and @commands, which come before it in the same batch. */
+static void put_user(struct api_req *r, json_t *commands, json_t *record, const char *condition,
+                     int status)
 {
     char conflict[ERR_MSG_SIZE], missing[ERR_MSG_SIZE];
     const char *id = json_str_or(record, "id", "");
@@ -175,16 +182,7 @@ static void put_user(struct api_req *r, json_t *record, const char *condition, i
         .reply = status == 204 ? NULL : json_pack("{s:o}", "user", user_json(r, record)),
         .conflict = conflict,
         .missing = missing};
-    json_t *commands = json_array();
-    change.several = !json_bool(record, "enabled", true) && strcmp(condition, "present") == 0;
-    int rv = change.several ? end_credentials(r, id, commands) : 0;
-    if (rv != 0) {
-        json_decref(commands);
-        json_decref(change.reply);
-        json_decref(record);
-        api_error(r, rv, NULL);
-        return;
-    }
+    change.several = json_array_size(commands) > 0;
     (void)json_array_append_new(commands, ident_put(DIR_USER, id, record, condition));
     change.command = ident_batch(commands);
     ident_submit(r, &change);
@@ -192,8 +190,9 @@ static void put_user(struct api_req *r, json_t *record, const char *condition, i
 
 /* --- create --------------------------------------------------------------------------------- */
 
-static void create_with(struct api_req *r, const char *hash)
+static void create_with(struct api_req *r, const char *hash, json_t *unused)
 {
+    (void)unused;
     char id[ID_HEX + 1];
     const json_t *given = json_obj(r->body, "user");
     const char *domain = json_str(given, "domain_id");
@@ -213,14 +212,16 @@ static void create_with(struct api_req *r, const char *hash)
     if (hash != NULL) {
         (void)json_set_str(record, "password", hash);
     }
-    put_user(r, record, "absent", 201);
+    json_t *commands = json_array();
+    ident_depend_on(commands, DIR_DOMAIN, found);
+    put_user(r, commands, record, "absent", 201);
 }
 
 void ident_user_create(struct api_req *r)
 {
     const json_t *given;
     if (!ident_may_somewhere(r, IDENT_CHANGE, "identity:create_user") ||
-        (given = ident_body(r, "user")) == NULL || !fields_ok(r, given) ||
+        (given = ident_body(r, "user")) == NULL || !fields_ok(r, given, NULL) ||
         !ident_name_fresh(r, given, NULL)) {
         return;
     }
@@ -228,12 +229,12 @@ void ident_user_create(struct api_req *r)
         api_errorf(r, TSR_EINVAL, "'name' is a required property");
         return;
     }
-    const char *password = json_str(given, "password");
+    const char *password = password_of(given);
     if (password == NULL) {
-        create_with(r, NULL);
+        create_with(r, NULL, NULL);
         return;
     }
-    ident_hash(r, password, create_with);
+    ident_hash(r, password, NULL, create_with);
 }
 
 /* --- update --------------------------------------------------------------------------------- */
@@ -279,8 +280,9 @@ static json_t *read_to_change(struct api_req *r, const char *action)
 
 /* The record is read after the hash was made, so that others have little time to change it
  * meanwhile. */
-static void update_with(struct api_req *r, const char *hash)
+static void update_with(struct api_req *r, const char *hash, json_t *unused)
 {
+    (void)unused;
     const json_t *given = json_obj(r->body, "user");
     json_t *record = read_to_change(r, "identity:update_user");
     if (record == NULL) {
@@ -292,9 +294,17 @@ static void update_with(struct api_req *r, const char *hash)
         api_errorf(r, TSR_EINVAL, "The domain of a user cannot be changed.");
         return;
     }
-    bool disabled = json_bool(record, "enabled", true) && !json_bool(given, "enabled", true);
-    /* null: the user can no longer log in with a password */
-    bool removed = json_is_null(json_object_get(given, "password"));
+    bool was_enabled = json_bool(record, "enabled", true);
+    bool disabled = was_enabled && !json_bool(given, "enabled", true);
+    json_auto_t *commands = json_array();
+    int rv = disabled || !was_enabled ? end_credentials(r, r->args[0], commands) : 0;
+    if (rv != 0) {
+        json_decref(record);
+        api_error(r, rv, NULL);
+        return;
+    }
+    /* null or empty: the user can no longer log in with a password */
+    bool removed = hash == NULL && json_object_get(given, "password") != NULL;
     if (hash != NULL || removed || disabled) {
         identity_void_tokens(record, loop_wall_us(r->o->loop));
     }
@@ -304,23 +314,23 @@ static void update_with(struct api_req *r, const char *hash)
     } else if (removed) {
         (void)json_object_del(record, "password");
     }
-    put_user(r, record, "present", 200);
+    put_user(r, json_incref(commands), record, "present", 200);
 }
 
 void ident_user_update(struct api_req *r)
 {
     json_auto_t *record = read_to_change(r, "identity:update_user");
     const json_t *given = record != NULL ? ident_body(r, "user") : NULL;
-    bool ok = given != NULL && fields_ok(r, given) && ident_name_fresh(r, given, record);
+    bool ok = given != NULL && fields_ok(r, given, record) && ident_name_fresh(r, given, record);
     if (!ok) {
         return;
     }
-    const char *password = json_str(given, "password");
+    const char *password = password_of(given);
     if (password == NULL) {
-        update_with(r, NULL);
+        update_with(r, NULL, NULL);
         return;
     }
-    ident_hash(r, password, update_with);
+    ident_hash(r, password, NULL, update_with);
 }
 
 void ident_user_delete(struct api_req *r)
@@ -331,30 +341,28 @@ void ident_user_delete(struct api_req *r)
         return;
     }
     (void)snprintf(missing, sizeof(missing), "Could not find user: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete(DIR_USER, r->args[0]),
+    ident_submit(r, &(struct ident_change){.command = ident_delete_checked(DIR_USER, record),
                                            .status = 204,
                                            .missing = missing});
 }
 
 /* --- own password --------------------------------------------------------------------------- */
-/* The original password is checked like a login, and failures count towards the same limit. */
+/* The original password is checked like a login, and failures count towards the same limit.
+ * The change is made from the record as it was before that check, so it cannot undo a reset that
+ * an administrator makes meanwhile. */
 
 struct password_op {
     struct identity_login req;
     struct api_req *r;
-    json_t *body;
+    json_t *body, *record;
     char client[API_CLIENT_TEXT];
 };
 
-static void store_password(struct api_req *r, const char *hash)
+static void store_password(struct api_req *r, const char *hash, json_t *record)
 {
-    json_t *record = ident_read(r, DIR_USER, r->args[0]);
-    if (record == NULL) {
-        return;
-    }
     (void)json_set_str(record, "password", hash);
     identity_void_tokens(record, loop_wall_us(r->o->loop));
-    put_user(r, record, "present", 204);
+    put_user(r, json_array(), json_incref(record), "present", 204);
 }
 
 static void original_checked(struct identity_login *req, int status, const struct err *err)
@@ -364,11 +372,16 @@ static void original_checked(struct identity_login *req, int status, const struc
     if (!api_release(r)) {
         if (status != 0) {
             api_error(r, status, err);
+        } else if (ident_option_is_set(op->record, "lock_password")) {
+            api_errorf(r, TSR_EINVAL,
+                       "You cannot change your password, because your user has the option "
+                       "lock_password. Ask an administrator to reset it.");
         } else {
-            ident_hash(r, json_str(json_obj(r->body, "user"), "password"), store_password);
+            ident_hash(r, password_of(json_obj(r->body, "user")), op->record, store_password);
         }
     }
     json_decref(op->body);
+    json_decref(op->record);
     free(op);
 }
 
@@ -384,8 +397,12 @@ void ident_user_password(struct api_req *r)
         return;
     }
     const char *original = json_str(given, "original_password");
-    if (original == NULL || json_str_or(given, "password", "")[0] == '\0') {
+    if (original == NULL || password_of(given) == NULL) {
         api_errorf(r, TSR_EINVAL, "'password' and 'original_password' are required properties");
+        return;
+    }
+    json_auto_t *record = ident_read(r, DIR_USER, r->args[0]);
+    if (record == NULL) {
         return;
     }
     struct password_op *op = calloc(1, sizeof(*op));
@@ -400,6 +417,7 @@ void ident_user_password(struct api_req *r)
     }
     op->r = r;
     op->body = body;
+    op->record = json_incref(record);
     op->req.loop = r->o->loop;
     op->req.body = body;
     api_client(r, op->client);

@@ -1,6 +1,7 @@
 /* Changes of projects, users and domains: what they keep, and what they refuse. */
 #include "site.h"
 
+#include "identity/internal.h"
 #include "tessera/meta/directory.h"
 
 static const char *const kinds[] = {"project", "user", "domain"};
@@ -45,9 +46,8 @@ static void a_change_keeps_what_it_does_not_name(void **state)
         check(kept == (strcmp(kinds[i], "user") != 0));
         check(json_bool(shown, "enabled", false));
         check_int(version_of(kinds[i], id), 1);
-        shown = patch(kinds[i], id, "'name':'second','options':{'a':1}", 200);
+        shown = patch(kinds[i], id, "'name':'second','options':{}", 200);
         check_str(json_str(shown, "name"), "second");
-        check_int(json_int(json_obj(shown, "options"), "a", 0), 1);
         check_int(version_of(kinds[i], id), 2);
         (void)patch(kinds[i], id, "'enabled':'yes'", 400);
         (void)patch(kinds[i], id, "'enabled':null", 400);
@@ -77,6 +77,50 @@ static void a_user_without_a_password_does_not_log_in(void **state)
     (void)get(token, 401, "/v3/auth/projects");
     (void)patch("user", id, "'password':'next'", 200);
     check_int(login("leaver", "next", NULL)->status, 201);
+}
+
+static void an_empty_password_is_none(void **state)
+{
+    (void)state;
+    char id[33], hash[PASSWORD_TEXT_MAX];
+    create("user", "{'user':{'name':'blank','password':''}}", id);
+    check_int(login("blank", "", NULL)->status, 401);
+    (void)patch("user", id, "'password':'pw'", 200);
+    (void)patch("user", id, "'password':''", 200);
+    check_int(login("blank", "pw", NULL)->status, 401);
+    check_int(login("blank", "", NULL)->status, 401);
+    /* Earlier releases stored its hash. */
+    check_ok(password_text("", (const uint8_t[16]){0}, hash));
+    store_command(NULL, json_pack("{s:s,s:s,s:s,s:{s:s,s:s,s:s}}", "op", "dir.put", "kind", "user",
+                                  "id", id, "value", "name", "blank", "domain_id", "default",
+                                  "password", hash));
+    check_int(login("blank", "", NULL)->status, 401);
+}
+
+/* It was stored after the command that disables was made, and before that was applied. */
+static void a_credential_of_a_disabled_user_does_not_come_back(void **state)
+{
+    (void)state;
+    char id[33];
+    make_user("paused", "default", id);
+    (void)patch("user", id, "'enabled':false", 200);
+    store_command(NULL,
+                  json_pack("{s:s,s:s,s:s,s:{s:s,s:s,s:s}}", "op", "dir.put", "kind", "appcred",
+                            "id", "late", "value", "name", "late", "domain", id, "user_id", id));
+    (void)get(admin(), 200, "/v3/users/%s/application_credentials/late", id);
+    (void)patch("user", id, "'enabled':true", 200);
+    (void)get(admin(), 404, "/v3/users/%s/application_credentials/late", id);
+}
+
+static void a_creation_leaves_the_version_of_its_parent(void **state)
+{
+    (void)state;
+    char domain[33], user[33];
+    create("domain", "{'domain':{'name':'parent'}}", domain);
+    make_user("child", domain, user);
+    give("system", user, "reader");
+    check_int(version_of("domain", domain), 0);
+    check_int(version_of("user", user), 0);
 }
 
 static size_t projects(const char *token, const char *path)
@@ -119,6 +163,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_change_keeps_what_it_does_not_name),
         cmocka_unit_test(a_user_without_a_password_does_not_log_in),
+        cmocka_unit_test(an_empty_password_is_none),
+        cmocka_unit_test(a_credential_of_a_disabled_user_does_not_come_back),
+        cmocka_unit_test(a_creation_leaves_the_version_of_its_parent),
         cmocka_unit_test(a_disabled_project_is_no_scope),
         cmocka_unit_test(tokens_of_a_disabled_user_stay_invalid),
     };

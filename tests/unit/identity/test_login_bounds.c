@@ -70,7 +70,7 @@ static void passwords_have_up_to_4096_bytes(void **state)
     check_ok(hash("")); /* longer ones are not taken for an empty one */
     set_field(&w, "user", w.admin, "password", json_string(hashed));
     check_code(login_with_password(password), TSR_EUNAUTHORIZED);
-    check_ok(login_with_password(""));
+    check_code(login_with_password(""), TSR_EUNAUTHORIZED);
     check_ok(password_text(password, (const uint8_t *)"0123456789abcdef", hashed));
     set_field(&w, "user", w.admin, "password", json_string(hashed));
     check_code(login_with_password(password), TSR_EUNAUTHORIZED); /* however it came there */

@@ -9,6 +9,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/meta/directory.h"
 #include "tessera/sys/cert.h"
 
 static json_t *role_names(const struct caller *caller)
@@ -76,6 +77,32 @@ int grant_check(struct meta_view *view, const json_t *grant, int64_t now_us, str
     }
     (void)str_copy(out->appcred_id, sizeof(out->appcred_id), json_str_or(grant, "appcred", ""));
     return rv == 0 && out->appcred_id[0] != '\0' ? directory_apply_appcred(view, now_us, out) : rv;
+}
+
+/* Whether the entry, or its domain, is gone or has ended the logins up to @issued_us. */
+static bool has_ended_logins(struct meta_view *view, enum dir_kind kind, const char *id,
+                             int64_t issued_us)
+{
+    json_auto_t *record = NULL;
+    if (id == NULL) {
+        return false;
+    }
+    int rv = meta_dir_get(view, kind, id, &record);
+    if (rv != 0) {
+        return rv == TSR_ENOENT;
+    }
+    return issued_us < json_int(record, "valid_from", 0) ||
+           (kind != DIR_DOMAIN &&
+            has_ended_logins(view, DIR_DOMAIN, json_str(record, "domain_id"), issued_us));
+}
+
+bool grant_has_ended(struct meta_view *view, const json_t *grant)
+{
+    int64_t issued_us = json_int(grant, "issued_at", 0);
+    return has_ended_logins(view, DIR_USER, json_str(grant, "user"), issued_us) ||
+           has_ended_logins(view, DIR_PROJECT, json_str(grant, "project"), issued_us) ||
+           has_ended_logins(view, DIR_DOMAIN, json_str(grant, "domain"), issued_us) ||
+           has_ended_logins(view, DIR_APPCRED, json_str(grant, "appcred"), issued_us);
 }
 
 static void sealing_key(const struct identity *id, uint8_t key[32])

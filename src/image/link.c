@@ -3,13 +3,14 @@
 #include "tessera/image/link.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "image/change.h"
-#include "tessera/base/buf.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
 #include "tessera/model/image_status.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
@@ -88,22 +89,40 @@ int link_open(const struct identity *identity, struct meta_view *view, const cha
     return 0;
 }
 
-json_t *link_render(const json_t *link)
+static bool is_maker(const struct caller *caller, const json_t *link)
+{
+    const char *user = json_str(json_obj(link, "maker"), "user");
+    return user != NULL && strcmp(user, caller->user_id) == 0;
+}
+
+json_t *link_render(const json_t *link, const struct caller *caller)
 {
     const json_t *maker = json_obj(link, "maker");
+    bool names_user = caller_is_admin(caller) || is_maker(caller, link) ||
+                      strcmp(json_str_or(maker, "project", ""), caller->project_id) == 0;
+    const json_t *named = names_user ? maker : NULL;
     char created[TIME_TEXT], expires[TIME_TEXT];
     time_format_seconds(json_int(link, "created_at", 0), created);
     time_format_seconds(json_int(link, "expires_at", 0), expires);
     return json_pack("{s:s,s:s,s:s,s:s?,s:s?,s:s?,s:s,s:s,s:b}", "id", json_str(link, "name"),
                      "image", json_str(link, "image"), "file_name", json_str(link, "file_name"),
-                     "user", json_str(maker, "user"), "user_name", json_str(maker, "user_name"),
+                     "user", json_str(named, "user"), "user_name", json_str(named, "user_name"),
                      "project", json_str(maker, "project"), "created_at", created, "expires_at",
                      expires, "ends_with_login", json_str(maker, "token") != NULL);
 }
 
-static void project_prefix(const struct caller *caller, const json_t *image, char out[ENTRY_ID])
+static void project_prefix(const struct caller *caller, const char *image_id, char out[ENTRY_ID])
 {
-    (void)snprintf(out, ENTRY_ID, "%.36s/%s/", json_str_or(image, "id", ""), caller->project_id);
+    (void)snprintf(out, ENTRY_ID, "%.36s/%s/", image_id, caller->project_id);
+}
+
+/* A link works again when its image is shared again or undeleted. So its project must be able to
+ * revoke it meanwhile. */
+static bool has_own_links(struct meta_view *view, const struct caller *caller, const char *prefix)
+{
+    json_auto_t *first = NULL;
+    return caller->project_id[0] != '\0' && !caller->rights_ended &&
+           meta_dir_list(view, DIR_LINK, prefix, "", 1, &first) == 0 && json_array_size(first) > 0;
 }
 
 /* The ids of the entries that the caller sees begin with this. The image's project and
@@ -113,51 +132,66 @@ static int visible_prefix(struct meta_view *view, const struct caller *caller, c
 {
     json_auto_t *image = NULL;
     int rv = image_find(view, caller, id, ACT_SHOW, &image, err);
+    if (rv != 0) {
+        project_prefix(caller, id, out);
+        bool out_of_reach = (rv == TSR_ENOENT || rv == TSR_EFORBIDDEN) && uuid_valid(id);
+        return out_of_reach && has_own_links(view, caller, out) ? 0 : rv;
+    }
     const char *owner = json_str(image, "owner");
-    project_prefix(caller, image, out);
+    project_prefix(caller, json_str_or(image, "id", ""), out);
     if (caller_is_admin(caller) || (owner != NULL && strcmp(owner, caller->project_id) == 0)) {
         out[strcspn(out, "/") + 1] = '\0';
     }
-    return rv;
+    return 0;
 }
 
-int link_list(struct meta_view *view, const struct caller *caller, const char *id,
-              const char *marker, int64_t now_us, json_t **out, struct err *err)
+/* Reads up to PAGE_LINKS entries with @prefix, and keeps those that have not ended. */
+static int read_page(struct meta_view *view, const char *prefix, const struct link_query *query,
+                     struct link_page *out)
 {
-    char prefix[ENTRY_ID];
-    json_auto_t *entries = NULL;
+    json_auto_t *entries = NULL, *links = json_array();
     json_t *link = NULL;
-    buf_auto_t next = {0};
     int64_t restored_us = 0;
     size_t i;
-    int rv = visible_prefix(view, caller, id, prefix, err);
+    int rv = meta_last_restore(view, &restored_us);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = meta_dir_list(view, DIR_LINK, prefix, query->marker, PAGE_LINKS, &entries);
+    if (rv != 0) {
+        return rv;
+    }
+    json_array_foreach(entries, i, link)
+    {
+        if (is_live(link, restored_us, query->now_us) &&
+            !(query->own_identity && grant_has_ended(view, json_obj(link, "maker")))) {
+            (void)json_array_append(links, link);
+        }
+    }
+    out->links = tsr_need(json_incref(links));
+    out->marker = i == PAGE_LINKS ? tsr_need(strdup(json_str_or(link, "id", ""))) : NULL;
+    return 0;
+}
+
+int link_list(struct meta_view *view, const struct caller *caller, const struct link_query *query,
+              struct link_page *out, struct err *err)
+{
+    char prefix[ENTRY_ID];
+    const char *marker = query->marker;
+    int rv = visible_prefix(view, caller, query->image, prefix, err);
     if (rv != 0) {
         return rv;
     }
     if (marker[0] != '\0' && (!str_starts(marker, prefix) || strlen(marker) >= ENTRY_ID)) {
         return err_set(err, TSR_EINVAL, "The marker does not belong to this list.");
     }
-    rv = meta_last_restore(view, &restored_us);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = meta_dir_list(view, DIR_LINK, prefix, marker, PAGE_LINKS, &entries);
-    if (rv != 0) {
-        return rv;
-    }
-    json_auto_t *shown = json_array();
-    json_array_foreach(entries, i, link)
-    {
-        if (is_live(link, restored_us, now_us)) {
-            (void)json_array_append_new(shown, link_render(link));
-        }
-    }
-    if (i == PAGE_LINKS) {
-        (void)buf_printf(&next, "/v1/images/%s/links?marker=", id);
-        (void)percent_encode(&next, json_str_or(link, "id", ""), false);
-    }
-    *out = next.failed ? NULL : json_pack("{s:O,s:s*}", "links", shown, "next", next.data);
-    return *out != NULL ? 0 : TSR_ENOMEM;
+    return read_page(view, prefix, query, out);
+}
+
+void link_page_free(struct link_page *page)
+{
+    json_decref(page->links);
+    free(page->marker);
 }
 
 /* --- making --------------------------------------------------------------------------------- */
@@ -209,22 +243,29 @@ static int request_check(const json_t *request, struct err *err)
     return 0;
 }
 
-static int image_check(struct meta_view *view, const json_t *image, const char *prefix,
-                       struct err *err)
+/* Links that have ended are not listed, so nobody can revoke them. Therefore they do not count. */
+static int check_room(struct meta_view *view, const char *prefix, struct link_query query,
+                      struct err *err)
 {
-    const char *status = json_str_or(image, "status", "");
-    json_auto_t *entries = NULL;
-    if (!image_status_in(image, IMAGE_ACTIVE)) {
-        return err_set(err, TSR_ECONFLICT,
-                       "Only an active image can get a link, and this one is %s.", status);
+    char marker[ENTRY_ID] = "";
+    size_t count = 0;
+    query.marker = marker;
+    for (bool more = true; more && count < PROJECT_LINKS_MAX;) {
+        struct link_page page;
+        int rv = read_page(view, prefix, &query, &page);
+        if (rv != 0) {
+            return rv;
+        }
+        count += json_array_size(page.links);
+        more = page.marker != NULL;
+        (void)str_copy(marker, sizeof(marker), more ? page.marker : "");
+        link_page_free(&page);
     }
-    int rv = meta_dir_list(view, DIR_LINK, prefix, "", PROJECT_LINKS_MAX, &entries);
-    if (json_array_size(entries) == PROJECT_LINKS_MAX) {
-        rv = err_set(err, TSR_ETOOBIG,
-                     "Your project has %d links to this image. Revoke some of them.",
-                     PROJECT_LINKS_MAX);
-    }
-    return rv;
+    return count < PROJECT_LINKS_MAX
+               ? 0
+               : err_set(err, TSR_ETOOBIG,
+                         "Your project has %d links to this image. Revoke some of them.",
+                         PROJECT_LINKS_MAX);
 }
 
 /* A user who repeats a request with its Idempotency-Key arrives at the same link. */
@@ -242,13 +283,14 @@ static void new_link_id(struct image_ctx *ctx, const struct caller *caller,
 }
 
 int link_draft(struct image_ctx *ctx, struct meta_view *view, const struct caller *caller,
-               const char *id, const json_t *request, json_t **out, struct err *err)
+               bool own_identity, const char *id, const json_t *request, json_t **out,
+               struct err *err)
 {
     char prefix[ENTRY_ID], link_id[LINK_ID_TEXT + 1], file_name[FILE_NAME_MAX + 1];
     json_auto_t *image = NULL;
     int64_t restored_us = 0;
     int rv = image_find(view, caller, id, ACT_DOWNLOAD, &image, err);
-    project_prefix(caller, image, prefix);
+    project_prefix(caller, json_str_or(image, "id", ""), prefix);
     if (rv != 0) {
         return rv;
     }
@@ -256,7 +298,14 @@ int link_draft(struct image_ctx *ctx, struct meta_view *view, const struct calle
     if (rv != 0) {
         return rv;
     }
-    rv = image_check(view, image, prefix, err);
+    if (!image_status_in(image, IMAGE_ACTIVE)) {
+        return err_set(err, TSR_ECONFLICT,
+                       "Only an active image can get a link, and this one is %s.",
+                       json_str_or(image, "status", ""));
+    }
+    json_int_t now = loop_wall_us(ctx->loop);
+    rv = check_room(view, prefix, (struct link_query){.now_us = now, .own_identity = own_identity},
+                    err);
     if (rv != 0) {
         return rv;
     }
@@ -264,7 +313,6 @@ int link_draft(struct image_ctx *ctx, struct meta_view *view, const struct calle
     if (rv != 0) {
         return rv;
     }
-    json_int_t now = loop_wall_us(ctx->loop);
     new_link_id(ctx, caller, link_id);
     usual_file_name(image, file_name);
     *out = json_pack("{s:s+,s:s,s:s,s:s,s:o,s:I,s:I,s:I}", "id", prefix, link_id, "name", link_id,
@@ -286,11 +334,14 @@ void link_store(struct image_ctx *ctx, const struct caller *caller, json_t *link
 
 /* --- revoking ------------------------------------------------------------------------------- */
 
-/* Those who see a link may revoke it, unless they are only readers and have not made it. */
+/* Its maker may always revoke a link. So may others who see it, unless they are only readers. */
 static int revoke_check(struct meta_view *view, const struct caller *caller, const char *id,
                         const json_t *link, struct err *err)
 {
     char prefix[ENTRY_ID];
+    if (is_maker(caller, link) && str_ieq(json_str_or(link, "image", ""), id)) {
+        return 0;
+    }
     int rv = visible_prefix(view, caller, id, prefix, err);
     if (rv != 0) {
         return rv;
@@ -298,8 +349,7 @@ static int revoke_check(struct meta_view *view, const struct caller *caller, con
     if (!str_starts(json_str_or(link, "id", ""), prefix)) {
         return err_set(err, TSR_ENOENT, "The image has no such link.");
     }
-    bool own = strcmp(json_str_or(json_obj(link, "maker"), "user", ""), caller->user_id) == 0;
-    if (!own && (caller->roles & (ROLE_MEMBER | ROLE_ADMIN)) == 0) {
+    if ((caller->roles & (ROLE_MEMBER | ROLE_ADMIN)) == 0) {
         return err_set(err, TSR_EFORBIDDEN,
                        "You need the role member to revoke another user's link.");
     }

@@ -17,6 +17,8 @@ bool grant_is_local(const json_t *grant);
 /* Fills *out with the present rights, for the embedded identity service or a local grant. What ends
  * all tokens of a user also ends the grant. 0, TSR_EUNAUTHORIZED, TSR_EUNAVAILABLE. */
 int grant_check(struct meta_view *view, const json_t *grant, int64_t now_us, struct caller *out);
+/* Whether that check will fail from now on, whatever is enabled or granted again. */
+bool grant_has_ended(struct meta_view *view, const json_t *grant);
 /* The part of that check which needs no time, as identity_caller_fill. */
 int grant_fill(struct meta_view *view, const json_t *grant, struct caller *out,
                int64_t *valid_from_out);

@@ -12,9 +12,11 @@
 enum { LINK_ID_TEXT = 16, LINK_SECRET_TEXT = LINK_ID_TEXT + 32 };
 
 /* Checks a request {seconds?, file_name?} (may be NULL) for a link to the image @id, and makes the
- * entry, which is not stored yet. Its "maker" is a grant (identity/grant.h). */
+ * entry, which is not stored yet. Its "maker" is a grant (identity/grant.h). @own_identity is as in
+ * link_query. */
 int link_draft(struct image_ctx *ctx, struct meta_view *view, const struct caller *caller,
-               const char *id, const json_t *request, json_t **out, struct err *err);
+               bool own_identity, const char *id, const json_t *request, json_t **out,
+               struct err *err);
 void link_store(struct image_ctx *ctx, const struct caller *caller, json_t *link, image_cb cb,
                 void *arg);
 void link_revoke(struct image_ctx *ctx, const struct caller *caller, const char *id,
@@ -28,10 +30,24 @@ int link_open(const struct identity *identity, struct meta_view *view, const cha
 void link_secret(const struct identity *identity, const json_t *link,
                  char out[LINK_SECRET_TEXT + 1]);
 
-/* The entry as clients see it, without the secret. Returns a new reference. */
-json_t *link_render(const json_t *link);
-/* Returns a page {links[], next?} of the links that the caller sees. @marker: "" at first. */
-int link_list(struct meta_view *view, const struct caller *caller, const char *id,
-              const char *marker, int64_t now_us, json_t **out, struct err *err);
+/* The entry as @caller sees it, without the secret. Only administrators learn which user of another
+ * project has made it. Returns a new reference. */
+json_t *link_render(const json_t *link, const struct caller *caller);
+
+struct link_query {
+    const char *image;
+    const char *marker; /* "" at first */
+    int64_t now_us;
+    bool own_identity; /* the directory knows the makers, and no external Keystone */
+};
+struct link_page {
+    json_t *links; /* entries */
+    char *marker;  /* of the next page, or NULL */
+};
+/* Reads a page of the links that the caller sees, without those that are known to have ended. A
+ * project sees its own also while the image is out of its reach. After 0, free @out. */
+int link_list(struct meta_view *view, const struct caller *caller, const struct link_query *query,
+              struct link_page *out, struct err *err);
+void link_page_free(struct link_page *page);
 
 #endif

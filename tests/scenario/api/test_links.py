@@ -6,7 +6,7 @@ import random
 import subprocess
 
 import lib
-from lib.link_calls import DATA, V3, Links
+from lib.link_calls import DATA, V3, Links, account
 from lib.tenant_shell import Shell
 
 
@@ -87,6 +87,41 @@ def rights(links, results, admin, owner, image):
         links.dead(why, link)
 
 
+def listing(cluster, links, results, admin, owner):
+    """The list judges a link as a download does."""
+    image, project = links.image(owner), links.ok(admin, "POST", V3 + "/projects", {"project": {"name": "partners"}})["project"]["id"]
+    route, members = f"/v1/images/{image}/links", f"/v2/images/{image}/members"
+
+    def listed(token, field="works"):
+        return {one["id"]: one[field] for one in links.ok(token, "GET", route)["links"]}
+
+    links.ok(owner, "POST", members, {"member": project})
+    ann, bob = (account(links, admin, name, project, "member") for name in ("ann", "bob"))
+    first, second = links.make(ann, image), links.make(ann, image)
+    for who, token, name in (("a colleague", bob, "ann"), ("an administrator", admin, "ann"), ("the image's owner", owner, None)):
+        results.equal(f"the maker's name for {who}", listed(token, "user_name")[first["id"]], name)
+    results.equal("the owner does not get the maker's id either", set(listed(owner, "user").values()), {None})
+    results.equal("links that work are listed so", set(listed(owner).values()), {True})
+    links.ok(owner, "DELETE", f"{members}/{project}")
+    results.equal("those that may work again stay listed, but not as working", listed(owner), {first["id"]: False, second["id"]: False})
+    results.equal("also for their project, which no longer sees the image", listed(ann), listed(owner))
+    shell = Shell(cluster, results, cluster.environment("host1", OS_USERNAME="ann", OS_PASSWORD="a-secret", OS_PROJECT_NAME="partners"))
+    shell(f"tessera image unlink {image} {first['id']}")
+    links.ok(bob, "DELETE", f"{route}/{second['id']}")
+    results.equal("without links, the image does not exist for that project", links.call(ann, "GET", route).status, 404)
+    links.ok(owner, "POST", members, {"member": project})
+    links.dead("it was revoked while the image was out of reach", first)
+    ends = {"a new password": lambda user: [("PATCH", f"{V3}/users/{user}", {"user": {"password": "another-secret"}})],
+            "the deletion of its maker": lambda user: [("DELETE", f"{V3}/users/{user}")],
+            "its project was disabled": lambda _: [("PATCH", f"{V3}/projects/{project}", {"project": {"enabled": on}}) for on in (False, True)]}
+    for why, requests_for in ends.items():
+        link = links.make(account(links, admin, lib.new_id(), project, "member"), image)
+        for request in requests_for(link["user"]):
+            links.ok(admin, *request)
+        links.dead(why, link)
+        results.equal(f"it is not listed after {why}", listed(owner), {})
+
+
 def secrecy(links, results, admin, image):
     queued = links.ok(admin, "POST", "/v2/images", {"disk_format": "raw", "container_format": "bare"})["id"]
     refusal = links.call(admin, "POST", f"/v2/images/{queued}/import", {"method": {"name": "web-download", "uri": links.make(admin, image)["url"]}})
@@ -110,6 +145,7 @@ def body(cluster, results):
     image = links.image(owner, '../Ubuntu 24.04 "\u00fcx"')
     requests(links, results, owner, image)
     rights(links, results, admin, owner, image)
+    listing(cluster, links, results, admin, owner)
     secrecy(links, results, admin, image)
     link = links.make(owner, image)
     links.ok(owner, "DELETE", f"/v2/images/{image}")

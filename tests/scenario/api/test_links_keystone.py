@@ -71,19 +71,32 @@ def body(keystone, service, cluster, results):
     results.check("the command resolves a name in Keystone", beta in alice(f"{share} beta"))
     alice.refused(f"{share} service", 3, "cannot look up")
 
+    leaver = keystone.login("alice", "secret", "alpha")[0]
+    links.ok(leaver, "GET", "/v2/images")
+    links.ok(leaver, "DELETE", "/identity/v3/auth/tokens", headers={"X-Subject-Token": leaver})
+    results.equal("the host that has passed on a logout refuses the token", links.call(leaver, "GET", "/v2/images").status, 401)
+
     keystone.revoke(token)
     assert lib.wait_until(lambda: links.call(token, "GET", "/v2/images").status == 401, 30, 0.3)
     links.works("after a logout", link)
     changes = [("the user left the group", ("DELETE", membership), ("PUT", membership))]
     changes += [(f"the {kind} is disabled", *(("PATCH", f"/v3/{kind}s/{which}", {kind: {"enabled": on}}) for on in (False, True)))
                 for kind, which in (("user", user), ("project", project))]
+
+    def listed_as(works):
+        """The list may have asked Keystone with another link of that maker, whose answer is kept a little longer."""
+        return lib.wait_until(lambda: [one["works"] for one in cluster.tessera("host1", "image", "links", image) if one["id"] == link["id"]] == [works], 30, 0.3)
+
+    results.check("it is listed as working", listed_as(True))
     for why, do, undo in changes:
         keystone.call(*do)
         links.dead(why, link, 30)
+        results.check("the list says so", listed_as(False))
         keystone.call(*undo)
         results.check("until that is undone", lib.wait_until(lambda: links.get(link["path"]).data == DATA, 30, 0.3))
     keystone.kill()
     results.check("without Keystone it gets 503", lib.wait_until(lambda: links.get(link["path"]).status == 503, 30, 0.3))
+    results.check("and the list says that it is unknown", listed_as(None))
 
 
 def main():

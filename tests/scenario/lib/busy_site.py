@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pathlib
+import shutil
 import time
 
 import lib
@@ -13,11 +14,12 @@ PATIENCE = 180  # seconds; Nova would wait even longer
 
 
 class Site(pair_lab.Lab):
-    """@layout: three, two, witness or fencing. @entry: haproxy or virtual."""
+    """@layout: three, two, witness or fencing. @entry: haproxy or virtual. @disk_mib: the size of each image disk, which ends with its host."""
 
-    def __init__(self, layout, entry, haproxy_file=haproxy.EXAMPLE):
+    def __init__(self, layout, entry, haproxy_file=haproxy.EXAMPLE, disk_mib=None):
         super().__init__(3 if layout in ("three", "witness") else 2)
         self.layout, self.entry, self.haproxy_file, self.started = layout, entry, haproxy_file, contextlib.ExitStack()
+        self.disk_mib = disk_mib
         self.witnesses = ["host3"] if layout == "witness" else []
         self.keystone = self.cache = self.proxy = self.context = None
 
@@ -36,6 +38,9 @@ class Site(pair_lab.Lab):
             self.settings["fence_hook"] = self.agent
         for member in self.members:
             member.through = ("env", "-C", member.folder, f"LD_PRELOAD={library}")
+            if self.disk_mib:
+                mount = f'mkdir -p "$0"; mount -t tmpfs -o size={self.disk_mib}m,mode=700 tmpfs "$0"; exec "$@"'
+                member.through += ("unshare", "--mount", "sh", "-euc", mount, os.path.join(member.folder, "data", "blobs"))
         netlab.NetCluster.form(self)
         self.cache = self.started.enter_context(caches.Cache(self, "hv1", address=self.PEERS + "254", cache_report_ms=None))
         self.settle()
@@ -48,6 +53,11 @@ class Site(pair_lab.Lab):
             self.started.close()
         finally:
             super().close()
+
+    @staticmethod
+    def used_mib(member):
+        """Of a host's disk of `disk_mib`, which only its own process has mounted."""
+        return shutil.disk_usage(f"/proc/{member.process.pid}/root{member.folder}/data/blobs").used / lib.MIB
 
     def tls(self):
         self.context = self.context or super().tls()

@@ -15,6 +15,8 @@ from lib.busy_site import PATIENCE
 from lib.comparison import Harm
 
 FAILURES = (AssertionError, lib.ClusterFailure, *lib.NETWORK_ERRORS)
+BEGUN_MIB = 8  # two whole chunks
+REFUSED_WITHIN_S = 16  # by then, every release has given up on a token
 
 
 class Outdated(AssertionError):
@@ -157,6 +159,70 @@ class Clients:
         for client in self.gathered:
             self.attempt("failed download", functools.partial(read_download, body=body), client, began)
         self.site.keystone.validate = None
+
+    def arrive_beside_hanging_tokens(self, per_second, seconds):
+        """Keystone never answers about the tokens of one directory. After every tenth of them comes another user."""
+        released, began = threading.Event(), time.monotonic()
+
+        def validate(request):
+            if request.headers["X-Subject-Token"].startswith("hangs"):
+                released.wait()
+
+        def send_hanging(client):
+            with contextlib.suppress(*lib.NETWORK_ERRORS):
+                client.connect(PATIENCE).request("GET", "/v2/images", headers=client.headers("hangs" + lib.new_id()))
+        self.site.keystone.validate, waiting, others = validate, [], []
+        with contextlib.ExitStack() as hanging:
+            hanging.callback(released.set)
+            for number in range(per_second * seconds):
+                time.sleep(max(0, began + number / per_second - time.monotonic()))
+                waiting.append(hanging.enter_context(self.site.client()))
+                send_hanging(waiting[-1])
+                if len(waiting) > per_second * REFUSED_WITHIN_S:
+                    waiting.pop(0).close()
+                if number % 10 == 9:
+                    others.append(self.start(self.attempt, "failed download", self.short_download, self.site.client()))
+            concurrent.futures.wait(others)
+        self.site.keystone.validate = None
+
+    def compete(self, mib, heads):
+        """Two uploads of @mib MiB begin in turn while each would fit. They pause after their first @heads MiB, and then send the rest
+        side by side. One of them must succeed."""
+        began, both_begun, both_paused = time.monotonic(), threading.Event(), threading.Event()
+
+        def pieces(body, head):
+            for number, piece in enumerate(body.pieces()):
+                if number >= BEGUN_MIB:
+                    both_begun.wait()
+                if number >= head:
+                    both_paused.wait()
+                    time.sleep(0.05)
+                yield piece
+
+        def upload(body, head):
+            headers = {"Content-Type": "application/octet-stream", "Content-Length": str(body.size)}
+            with contextlib.suppress(*lib.NETWORK_ERRORS), self.site.client() as client:
+                busy_site.expect("create", client.create(image := lib.new_id(), image, timeout=PATIENCE), 201)
+                reply = client.call("PUT", f"/v2/images/{image}/file", pieces(body, head), headers, timeout=PATIENCE)
+                if reply.status == 204:
+                    self.acknowledged.append((image, body.sha256))
+                return reply.status
+            return None
+
+        def await_stored(stored_mib):
+            lib.wait_for(lambda: min(map(self.site.used_mib, self.site.members)) >= stored_mib, 60)
+        uploads = []
+        try:
+            for head in heads:
+                uploads.append(self.start(upload, lib.Noise(head, mib * lib.MIB), head))
+                await_stored(BEGUN_MIB * len(uploads))
+            both_begun.set()
+            await_stored(sum(heads))
+        finally:
+            both_begun.set()
+            both_paused.set()
+        if 204 not in (statuses := [job.result() for job in uploads]):
+            self.note("failed upload", began, f"one of two uploads would fit, but they got {statuses}")
 
 
 def is_served(site, image, digest):

@@ -139,6 +139,16 @@ def paused_keystone(_, clients, cell):
     clients.rush(lambda: max(0, ends() - time.monotonic()))
 
 
+def hanging_tokens(_, clients, cell):
+    clients.arrive_beside_hanging_tokens(40, cell.length)
+
+
+def competing_uploads(_, clients, __):
+    """They fill the disks shortly before their ends."""
+    clients.compete(120, heads=(100, 88))
+
+
+SMALL_DISK_MIB = 264  # a host leaves 64 of them free
 CROWDS = {"crowd": 100, "large_crowd": 200, "paused_keystone": 100}
 
 
@@ -149,11 +159,12 @@ STALL, CRASH, RESTART, SHORT_CUT, LONG_CUT = (stall, 10), (crash, 5), (restart, 
 OF_HOSTS = (STALL, CRASH, RESTART, SHORT_CUT, LONG_CUT)
 SLOW, QUICK_CROWD, CROWD = (slow_keystone, 6), (crowd, 0.2), (crowd, 1)
 OF_KEYSTONE = (SLOW, QUICK_CROWD, CROWD, (paused_keystone, 8), (large_crowd, 3))
+HANGING, COMPETING = (hanging_tokens, 30), (competing_uploads, 0)  # the first lasts so long, and the second has no length
 SITES = {  # the slowest come first
     "two/haproxy/superseded": (*OF_HOSTS, SLOW, CROWD),
     "three/virtual/slow_answer": OF_KEYSTONE,
     "two/virtual/superseded": (STALL, CRASH),
-    "three/virtual/healthy": ((stalls, 2), *OF_KEYSTONE),
+    "three/virtual/healthy": ((stalls, 2), *OF_KEYSTONE, HANGING),
     "three/haproxy/healthy": (*OF_HOSTS, (large_crowd, 3)),
     "two/haproxy/healthy": OF_HOSTS,
     "three/haproxy/down": (STALL, CRASH, SHORT_CUT, CROWD),
@@ -161,6 +172,7 @@ SITES = {  # the slowest come first
     "two/haproxy/slow_answer": (QUICK_CROWD,),
     "witness/haproxy/healthy": (STALL, CRASH),
     "fencing/haproxy/healthy": (STALL, SHORT_CUT),
+    "three/virtual/small_disks": (COMPETING,),
 }
 TROUBLES = {trouble.__name__: trouble for troubles in SITES.values() for trouble, _ in troubles}
 
@@ -170,7 +182,7 @@ def cells():
         layout, entry, state = site.split("/")
         for trouble, length in troubles:
             yield Cell(f"site/{site}/{trouble.__name__}/{length * 1000:.0f}", layout, trouble.__name__, "host2" if state == "superseded" else "host1", length,
-                       4.5 if trouble is stalls else math.inf, entry, state, long_transfers=(trouble, length) not in OF_KEYSTONE)
+                       4.5 if trouble is stalls else math.inf, entry, state, long_transfers=(trouble, length) not in (*OF_KEYSTONE, HANGING, COMPETING))
 
 
 def prepare(site, cell):
@@ -239,7 +251,7 @@ def run(programs, haproxy_file, cell):
 def main(name, haproxy_file):
     cell = next(cell for cell in cells() if cell.name == name)
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the site is taken down
-    with busy_site.Site(cell.layout, cell.entry, haproxy_file) as site:
+    with busy_site.Site(cell.layout, cell.entry, haproxy_file, SMALL_DISK_MIB if cell.state == "small_disks" else None) as site:
         try:
             print(RESULT + json.dumps(play(site, cell)), flush=True)
         except BaseException:

@@ -2999,7 +2999,7 @@ paths:
       operationId: listLinks
       tags: [Downloads]
       summary: List an image's links
-      description: A project sees its own. The image's project and administrators see all.
+      description: A project sees its own, also while it cannot see the image. The image's project and administrators see all. Links that are known to have ended for good are left out.
       x-access: user
       parameters:
       - {name: marker, in: query, schema: {type: string}}
@@ -3562,6 +3562,7 @@ paths:
                 type: object
                 required: [rights, images]
                 properties:
+                  admin: {type: boolean, description: Whether the caller is an administrator. The rule context_is_admin can exclude a holder of the role. Hosts of 1.1.0 omit it.}
                   rights: {type: array, items: {type: string}}
                   images: {type: object, additionalProperties: {type: array, items: {type: string}}}
                   members:
@@ -4284,12 +4285,13 @@ components:
         id: {type: string}
         image: {type: string}
         file_name: {type: string}
-        user: {type: [string, 'null']}
+        user: {type: [string, 'null'], description: "Null for the local socket, and for a user of another project unless the caller is an administrator."}
         user_name: {type: [string, 'null']}
         project: {type: [string, 'null']}
         created_at: {type: string, format: date-time}
         expires_at: {type: string, format: date-time}
         ends_with_login: {type: boolean}
+        works: {type: [boolean, 'null'], description: Whether a download by it is allowed at present. Null if Keystone has not answered in time.}
         url: {type: string, description: Only the reply to the creation has it.}
         path: {type: string, description: Only the reply to the creation has it.}
     Loss:

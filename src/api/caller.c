@@ -4,6 +4,7 @@
 
 #include "api/request.h"
 #include "tessera/base/str.h"
+#include "tessera/identity/administrators.h"
 #include "tessera/identity/rules.h"
 #include "tessera/meta.h"
 
@@ -13,6 +14,7 @@ void api_caller_policy(const struct api_options *o, struct caller *caller)
     caller->properties = o->properties;
     caller->public_in_domain = o->public_in_domain;
     caller->host = o->self;
+    administrators_judge(o->rules, caller);
 }
 
 void api_caller_rules(struct api_req *r)
@@ -119,6 +121,8 @@ void api_token_refuse(struct api_req *r, int status)
         api_errorf(r, status, "The token is invalid, has expired or was revoked.");
     } else if (status != 0) {
         api_error(r, status, NULL);
+    } else if (r->caller.admin_excluded) {
+        api_errorf(r, TSR_EFORBIDDEN, API_ADMIN_EXCLUDED);
     } else {
         api_errorf(r, TSR_EFORBIDDEN, "This needs the role admin.");
     }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "api/face.h"
+#include "api/request.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/keystone_registration.h"
@@ -19,6 +20,7 @@ static void validated(struct api_req *r, int status)
 {
     if (status == 0) {
         r->caller = r->check.caller;
+        api_caller_policy(r->o, &r->caller);
         r->check_next(r);
     } else if (status == TSR_EUNAUTHORIZED) {
         api_error(r, status, NULL);

@@ -26,6 +26,10 @@ struct api_credentials {
 /* caller.c: what this host knows now about one of our own tokens. */
 int api_credentials_check(const struct api_options *o, const struct api_credentials *given,
                           struct caller *out);
+/* Why a holder of the role admin is refused. */
+#define API_ADMIN_EXCLUDED \
+    "The rule context_is_admin of the policy file excludes this login from the administrators."
+/* Adds this host's policy, which also decides whether the role admin counts. */
 void api_caller_policy(const struct api_options *o, struct caller *caller);
 /* Fills r->caller with what this host knows about the token now. */
 int api_token_check(struct api_req *r);

@@ -313,7 +313,8 @@ static bool acts_for_another(const struct caller *caller, enum image_action acti
 }
 
 /* Whether the operator's rule also admits another user of another project in the caller's domains,
- * who has no service's token, and only the caller's ordinary roles. */
+ * who has no service's token, and only the caller's ordinary roles. The role admin is an ordinary
+ * one where context_is_admin excludes its holder. */
 static bool admits_any_tenant(const struct caller *caller, enum image_action action,
                               const json_t *image, bool is_member)
 {
@@ -326,7 +327,7 @@ static bool admits_any_tenant(const struct caller *caller, enum image_action act
         }
     }
     tenant.other_roles = roles;
-    tenant.roles &= ROLE_MEMBER | ROLE_READER;
+    tenant.roles &= ROLE_MEMBER | ROLE_READER | (caller->admin_excluded ? ROLE_ADMIN : 0);
     tenant.with_service = false;
     /* No real id has a line feed. */
     (void)snprintf(tenant.user_id, sizeof(tenant.user_id), "another\nuser");

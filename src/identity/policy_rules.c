@@ -9,6 +9,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
+#include "tessera/identity/administrators.h"
 #include "tessera/model/rule_reach.h"
 
 enum { RULES_MAX = 512 };
@@ -87,6 +88,12 @@ static bool is_among(const char *const *names, size_t count, const char *name)
 static bool is_usual(const char *name)
 {
     return is_among(usual, array_len(usual), name);
+}
+
+const struct rule_tree *policy_rules_tree(const struct policy_rules *rules, const char *name)
+{
+    const struct named_rule *rule = rules != NULL ? find(rules, name) : NULL;
+    return rule != NULL ? &rule->tree : NULL;
 }
 
 bool policy_rules_know(const struct policy_rules *rules, const char *name)
@@ -170,21 +177,14 @@ const char *policy_rules_unused(const struct policy_rules *rules,
     return NULL;
 }
 
-static bool is_role_admin(const struct rule_tree *tree)
-{
-    const struct rule_node *root = &tree->nodes[tree->root];
-    return root->kind == RULE_ROLE && str_ieq(root->value, "admin");
-}
-
 void policy_rules_doubts(const struct policy_rules *rules, rules_doubt_cb tell, void *arg)
 {
+    struct err err = {0};
     for (size_t i = 0; rules != NULL && i < rules->count; i++) {
-        const struct named_rule *rule = &rules->items[i];
-        rule_doubts(&rule->tree, rule->name, tell, arg);
-        if (strcmp(rule->name, "context_is_admin") == 0 && !is_role_admin(&rule->tree)) {
-            tell(arg, "context_is_admin only counts in your rules that refer to it: for all other "
-                      "actions, the role admin makes an administrator");
-        }
+        rule_doubts(&rules->items[i].tree, rules->items[i].name, tell, arg);
+    }
+    if (administrators_check_rule(rules, &err) != 0) {
+        tell(arg, err.msg);
     }
 }
 

@@ -4,6 +4,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 
 bool rule_refers(const struct rule_tree *tree, const char *name)
@@ -133,14 +135,41 @@ static bool check_holds(const struct rule_node *n, const struct caller *caller, 
                                            : strcmp(have, want) == 0;
 }
 
-void rule_doubts(const struct rule_tree *tree, const char *name, rules_doubt_cb tell, void *arg)
+static bool is_callers_key(const char *key)
 {
     static const struct caller anybody;
+    char literal[256];
+    return constant(key, literal, sizeof(literal)) || caller_text(&anybody, key) != NULL;
+}
+
+json_t *rule_target_of(const struct caller *c)
+{
+    static const char *const keys[] = {"user_id", "domain_id", "user_domain_id",
+                                       "project_domain_id"};
+    json_t *target = tsr_need(json_pack("{s:s}", "owner", c->project_id));
+    for (size_t i = 0; i < array_len(keys); i++) {
+        (void)json_set_str(target, keys[i], caller_text(c, keys[i]));
+    }
+    return target;
+}
+
+const char *rule_unknown_key(const struct rule_node *check)
+{
+    static const struct caller anybody;
+    char memory[256];
+    if (!is_callers_key(check->key)) {
+        return check->key;
+    }
+    json_auto_t *target = rule_target_of(&anybody);
+    return wanted_text(target, check->value, memory, sizeof(memory)) == NULL ? check->value : NULL;
+}
+
+void rule_doubts(const struct rule_tree *tree, const char *name, rules_doubt_cb tell, void *arg)
+{
     for (int i = 0; i < tree->count; i++) {
         const struct rule_node *n = &tree->nodes[i];
         char text[RULE_DOUBT_SIZE];
-        if (n->kind == RULE_CHECK && !constant(n->key, text, 256) &&
-            caller_text(&anybody, n->key) == NULL) {
+        if (n->kind == RULE_CHECK && !is_callers_key(n->key)) {
             (void)snprintf(text, sizeof(text),
                            "%.80s: nobody passes %.80s:%.80s, because callers have no field %.80s",
                            name, n->key, n->value, n->key);

@@ -19,6 +19,11 @@ bool rule_role_known(const char *role); /* by the cluster's own identity */
 bool rule_role(const struct caller *caller, const char *role);
 /* Whether the rule contains rule:@name. */
 bool rule_refers(const struct rule_tree *tree, const char *name);
+/* What %(KEY)s refers to in a rule about the caller alone, as in Glance: the caller's own fields.
+ * Returns a new reference. */
+json_t *rule_target_of(const struct caller *caller);
+/* The side of a check in such a rule that names a field which callers lack, or NULL. */
+const char *rule_unknown_key(const struct rule_node *check);
 /* Tells of each check that never holds. @name: of the rule, for the sentence. */
 void rule_doubts(const struct rule_tree *tree, const char *name, rules_doubt_cb tell, void *arg);
 /* policy_rules.c: a rule_named_fn for policy_rules, which may be NULL. The usual names for
@@ -28,6 +33,8 @@ bool policy_rules_named(const void *rules, const char *name, const struct caller
 /* rule_certain for rule:@name. */
 bool policy_rules_certain(const struct policy_rules *rules, const char *name, bool result,
                           const struct caller *caller, const json_t *known);
+/* NULL: there is no rule of that name, or @rules is NULL. */
+const struct rule_tree *policy_rules_tree(const struct policy_rules *rules, const char *name);
 /* Whether rule:@name means something. */
 bool policy_rules_know(const struct policy_rules *rules, const char *name);
 bool property_rules_refer(const struct property_rules *rules, const char *name);

@@ -6,9 +6,11 @@
  *   reader of the system, reader of a domain: role reader there   reads the same, changes
  *                                                                 nothing
  *
- * A caller with rights in one domain gets the same reply for an id in another domain as for an
- * unknown id. All other callers get 403, whatever the id. */
+ * The policy file's context_is_admin can exclude holders of the role from the first row. It does
+ * not concern administrators of a domain. A caller with rights in one domain gets the same reply
+ * for an id in another domain as for an unknown id. All other callers get 403, whatever the id. */
 #include "api/identity/face.h"
+#include "api/request.h"
 #include "tessera/meta/directory.h"
 #include "tessera/meta.h"
 
@@ -16,8 +18,8 @@
 
 void ident_forbidden(struct api_req *r, const char *action)
 {
-    api_errorf(r, TSR_EFORBIDDEN, "You are not authorized to perform the requested action: %s.",
-               action);
+    api_errorf(r, TSR_EFORBIDDEN, "You are not authorized to perform the requested action: %s.%s",
+               action, r->caller.admin_excluded ? " " API_ADMIN_EXCLUDED : "");
 }
 
 static bool is_admin(const struct api_req *r)
@@ -54,8 +56,9 @@ bool ident_may(const struct api_req *r, enum ident_right right, const char *doma
     if (is_admin(r)) {
         return true;
     }
-    bool there = c->scope == SCOPE_SYSTEM || (c->scope == SCOPE_DOMAIN && domain_id != NULL &&
-                                              strcmp(c->domain_id, domain_id) == 0);
+    bool there =
+        (c->scope == SCOPE_SYSTEM && right == IDENT_READ) ||
+        (c->scope == SCOPE_DOMAIN && domain_id != NULL && strcmp(c->domain_id, domain_id) == 0);
     return there && (c->roles & role_for(right)) != 0;
 }
 

@@ -1,10 +1,10 @@
 /* What the caller may do, so that pages offer nothing that would be refused.
  *
  * GET /v1/rights lists the actions that the caller may do in its own project, under the names of
- * the policy file. ?images=ID,ID adds the same for each of these images. An image that the caller
- * does not see is left out. For shared images it also counts the members that the caller sees, so
- * that a list need not ask for each image. The answer is for people: each action is decided again
- * when it is asked for. */
+ * the policy file, and says whether the caller is an administrator. ?images=ID,ID adds the same for
+ * each of these images. An image that the caller does not see is left out. For shared images it
+ * also counts the members that the caller sees, so that a list need not ask for each image. The
+ * answer is for people: each action is decided again when it is asked for. */
 #include <string.h>
 
 #include "api/face.h"
@@ -61,8 +61,9 @@ static void rights(struct api_req *r)
 {
     struct err err = {0};
     const char *list = api_param(r, "images");
-    json_auto_t *out = json_pack("{s:o,s:{},s:{}}", "rights",
-                                 policy_rights(&r->caller, NULL, false), "images", "members");
+    json_auto_t *out =
+        json_pack("{s:b,s:o,s:{},s:{}}", "admin", caller_is_admin(&r->caller), "rights",
+                  policy_rights(&r->caller, NULL, false), "images", "members");
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;

@@ -19,6 +19,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/text_file.h"
 #include "tessera/cluster/pair.h"
+#include "tessera/identity/administrators.h"
 
 enum { SECRET_BYTES = 4096 };
 
@@ -52,6 +53,9 @@ static void check_rules(const struct config *cfg)
     if (settings_rules(cfg, &rules, &err) != 0) {
         tell("", err.msg);
         return;
+    }
+    if (administrators_check_rule(rules.policy, &err) != 0) {
+        tell(cfg->policy_file, err.msg);
     }
     if (strcmp(cfg->identity, "embedded") == 0) {
         check_roles(cfg, &rules);

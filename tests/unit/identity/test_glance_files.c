@@ -137,8 +137,8 @@ static void rules_that_do_less_than_in_glance_are_named(void **state)
         {"get_image: False:%(protected)s and 0:%(min_ram)s and 'a':%(name)s", NULL},
         {"get_image: domain_id:d or system_scope:all or is_admin:True or tenant:%(owner)s", NULL},
         {"context_is_admin: role:Admin", NULL},
-        {"context_is_admin: role:cloud_admin", "the role admin makes an administrator"},
-        {"context_is_admin: role:admin and project_id:p", "the role admin makes an administrator"},
+        {"context_is_admin: role:cloud_admin", NULL},
+        {"context_is_admin: role:admin and user_id:%(x)s", "may exclude every administrator"},
         {"admin_api: role:cloud_admin", NULL},
     };
     for (size_t n = 0; n < array_len(rows); n++) {

@@ -125,12 +125,23 @@ static int note_earlier(void *arg, const json_t *image)
     return 0;
 }
 
+/* A 403 alone may come from a proxy in front of Glance. */
+static bool says_no_admin(struct site_link *link)
+{
+    json_auto_t *rights = NULL;
+    return site_call(link, "GET", "/v1/rights", NULL, &rights, NULL) == 200 &&
+           !json_bool(rights, "admin", true);
+}
+
 /* Glance has no such route. */
 static int read_history(struct migration *m, struct err *err)
 {
     site_link_auto_t link = site_link_new(&m->source.site);
     json_auto_t *page = NULL;
     int status = site_call(&link, "GET", "/v1/mirror?marker=~", NULL, &page, err);
+    if (status == 403 && says_no_admin(&link)) {
+        return migration_no_admin(link.site, err);
+    }
     if (status != 200 || json_str(page, "generation") == NULL) {
         return is_unreachable(status) ? err->code : 0;
     }

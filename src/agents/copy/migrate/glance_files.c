@@ -26,7 +26,6 @@ static const struct {
     {"*_task", "tasks_api_access"},
     {"get_tasks", "tasks_api_access"},
     {"manage_image_cache", "cache_list, cache_image and cache_delete"},
-    {"context_is_admin", "the role admin"},
 };
 
 static void check_rule(const char *path, const char *name, json_t *changes)

@@ -114,8 +114,11 @@ static int read_files(const char *path, json_t *options, struct err *err)
 }
 
 /* A cloud can depend on both although its policy file names neither role. */
-static const char of_admin[] = "Every holder of the role admin, on any project, administers all "
-                               "images, whatever context_is_admin says.";
+static const char of_admin[] =
+    "Every holder of the role admin, on any project, administers all images, unless "
+    "context_is_admin in policy_file excludes it. That rule makes no administrator without this "
+    "role. The login of this migration must pass it in both services, because Glance hides other "
+    "projects' images from it otherwise.";
 static const char of_old_roles[] =
     "Users who have only a role such as _member_ can do nothing, and the rule default does not "
     "admit "

@@ -119,6 +119,8 @@ void migration_confine(struct migration *m, const json_t *own_history);
 /* Whether an image from one of the next two functions is private only for that reason. */
 bool migration_is_confined(const json_t *original);
 extern const char migration_confined_text[];
+/* Returns TSR_EFORBIDDEN with the line for a Tessera that has refused a call for administrators. */
+int migration_no_admin(const struct site *site, struct err *err);
 /* As site_each_image and migration_read, for the source's images as a run copies them. */
 int migration_each_original(struct worker *w, int (*fn)(void *arg, const json_t *image), void *arg,
                             struct err *err);

@@ -60,9 +60,26 @@ static int pass_on(void *arg, const json_t *image)
     return l->fn(l->arg, original);
 }
 
+int migration_no_admin(const struct site *site, struct err *err)
+{
+    return err_set(err, TSR_EFORBIDDEN,
+                   "this login is no administrator at %s, so it would see only some images. It "
+                   "needs the role admin, and must pass the rule context_is_admin there",
+                   site->name);
+}
+
+/* A list from a login that has lost its rights meanwhile lacks images that still exist. The access
+ * rules of a mirror's credential allow this route, which is only for administrators. */
+static int check_still_admin(struct site_link *source, struct err *err)
+{
+    int status = site_call(source, "GET", "/v1/mirror?marker=~", NULL, NULL, err);
+    return status == 403 ? migration_no_admin(source->site, err) : migration_code(status);
+}
+
 int migration_each_original(struct worker *w, int (*fn)(void *arg, const json_t *image), void *arg,
                             struct err *err)
 {
     struct listing l = {.m = w->m, .fn = fn, .arg = arg};
-    return site_each_image(&w->source, pass_on, &l, err);
+    int rv = site_each_image(&w->source, pass_on, &l, err);
+    return rv == 0 && w->m->history != NULL ? check_still_admin(&w->source, err) : rv;
 }

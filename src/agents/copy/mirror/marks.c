@@ -22,6 +22,9 @@ static int read_page(struct site_link *link, const char *marker, json_t **page_o
                        "%s knows no mirrors: it is no Tessera, or all its hosts must be upgraded",
                        name);
     }
+    if (status == 403) {
+        return migration_no_admin(link->site, err);
+    }
     if (status != 200) {
         return status < 0 ? status : TSR_EINVAL;
     }

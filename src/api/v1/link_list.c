@@ -100,7 +100,8 @@ static void keystone_answered(struct keystone_check *check, int status);
 
 static void judge_rest(struct api_req *r, struct listing *l)
 {
-    while (l->judged < json_array_size(l->page.links)) {
+    bool can_tell = !r->caller.shares_ended; /* otherwise a download gets 503 here */
+    while (can_tell && l->judged < json_array_size(l->page.links)) {
         const json_t *link = json_array_get(l->page.links, l->judged++);
         char_auto_t *key = key_of(link);
         if (json_object_get(l->verdicts, key) != NULL) {

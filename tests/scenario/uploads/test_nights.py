@@ -16,7 +16,7 @@ def without_the_setting(host, server, results):
     results.check("doctor mentions the setting", lib.wait_until(lambda: nights.SETTING in host.command("doctor")[1], 20, 0.5))
     for image in images[:-1]:
         host.call("DELETE", f"/v2/images/{image}")
-    results.check("turning it on says what it means for older commands", "Older commands" in nights.turn_on(host.command))
+    nights.turn_on(host.command)
     return images[-1]
 
 

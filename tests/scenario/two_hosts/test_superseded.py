@@ -206,8 +206,9 @@ def remove_other(host):
 def links(site, results):
     old, new, own, image = superseded(site, virtual_ip="192.0.2.100/24", virtual_ip_interface="none")
     meet(results, old.start())
-    results.check("its links name its own address", "//127.0.0.1:" in old.must("image", "link", own[0]))
-    results.check("and the other host's name the virtual IP", "//192.0.2.100:" in new.must("image", "link", image[0]))
+    code, said = old.command("image", "link", own[0])
+    results.check("it makes no link, which it would not serve", code != 0 and "image export" in said, said)
+    results.check("the other host's links name the virtual IP", "//192.0.2.100:" in new.must("image", "link", image[0]))
 
 
 def removal_overrides(site, results):

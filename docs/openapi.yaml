@@ -3179,11 +3179,13 @@ paths:
       operationId: cancelUpload
       tags: [Uploads]
       summary: Cancel an upload
+      description: After a 204 the upload gives its image no data. If it has made the image active already, the answer is 409.
       x-access: user
       responses:
         '204': {description: No content}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/uploads/{upload}/pieces:

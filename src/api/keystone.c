@@ -164,8 +164,28 @@ static void registered(struct keystone_job *job, int status)
     registration_free(g);
 }
 
-/* URL of the admin endpoint: the virtual IP, else the host that holds it, else this one; and the
- * epoch. */
+/* The @holder of the admin endpoint if it is up, else this host, else any image host that is up.
+ * Without a quorum nobody records a crash, so then only this host is known to run. 0: none is. */
+static uint64_t choose_host(const struct api_req *r, uint64_t holder)
+{
+    struct placement_host hosts[CLUSTER_HOSTS_MAX];
+    size_t count = cluster_load_get(r->o->image->load, hosts);
+    uint64_t self = r->o->self, chosen = count == 0 ? self : 0;
+    for (size_t i = 0; i < count; i++) {
+        uint64_t id = hosts[i].id;
+        bool runs = id == self || (hosts[i].up && !r->stale);
+        if (!runs || !hosts[i].image_role) {
+            continue;
+        }
+        if (id == holder) {
+            return id;
+        }
+        chosen = chosen == 0 || id == self ? id : chosen;
+    }
+    return chosen;
+}
+
+/* The default URL: the virtual IP, else that of choose_host, else ""; and the epoch. */
 static int read_urls(struct registration *g, struct meta_view *view)
 {
     json_auto_t *endpoint = NULL, *host = NULL;
@@ -176,7 +196,8 @@ static int read_urls(struct registration *g, struct meta_view *view)
         g->job.epoch = (uint64_t)json_int(endpoint, "epoch", 0);
     }
     if (rv == 0 || rv == TSR_ENOENT) {
-        rv = meta_host_get(view, id, &host);
+        id = choose_host(g->r, id);
+        rv = id != 0 ? meta_host_get(view, id, &host) : 0;
     }
     url_fit_auto_t fit = {0};
     if (rv != 0 || (rv = url_fit_open(g->r, view, &fit)) != 0) {
@@ -241,6 +262,14 @@ static int read_own_urls(struct registration *g, struct meta_view *view)
 static void start(struct registration *g)
 {
     struct api_req *r = g->r;
+    for (size_t i = 0; i < KEYSTONE_INTERFACES && !g->job.undo; i++) {
+        if (g->urls[i][0] == '\0') {
+            registration_free(g);
+            api_errorf(r, TSR_EUNAVAILABLE,
+                       "No image host is known to be up. Run this command on one that is.");
+            return;
+        }
+    }
     g->job.loop = r->o->loop;
     g->job.region = g->region;
     g->job.token = g->token[0] != '\0' ? g->token : NULL;

@@ -51,5 +51,13 @@ def after_a_takeover(site, results):
         results.check("then all is well", lib.wait_until(lambda: set(answers(survivor).values()) == {"yes"} and not warned_hosts(survivor), 30, 0.3))
 
 
+def without_a_quorum(site, results):
+    """The dead host is still recorded as up, and as the admin endpoint."""
+    with FakeKeystone() as keystone:
+        _, survivor = lose_the_registered_host(site, results, keystone)
+        said = survivor.command("keystone", "register")[1]
+        results.check("the command chooses the survivor", public_url(keystone).endswith(f":{survivor.ports[0]}"), said)
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("keystone_dead_host", after_a_takeover))
+    raise SystemExit(machines.run("keystone_dead_host", after_a_takeover, without_a_quorum))

@@ -1550,7 +1550,7 @@ paths:
                   copies: {type: integer}
                   bytes: {type: integer}
                   seconds: {type: integer}
-                  waits_for_upgrade: {type: array, items: {type: string}}
+                  waits_for_upgrade: {type: array, items: {type: string}, description: It is always empty.}
                   left_out:
                     type: array
                     description: The hosts to which no replica can move at present.
@@ -1891,7 +1891,7 @@ paths:
       parameters:
       - name: hosts
         in: query
-        description: Only the hosts with these ids, separated by commas. Hosts before version 0.4.0 follow the order in any case.
+        description: Only the hosts with these ids, separated by commas.
         schema: {type: string}
       responses:
         '204': {description: No content}
@@ -2104,7 +2104,7 @@ paths:
       summary: Ask which chunks an image has lost, or send them
       description: >-
         The body has the manifest that the image's record names (formats.md), and then the plain bytes of any of its chunks, in their order. Send the manifest alone,
-        and then again with the chunks that the answer lists. When none is missing, the image has a whole replica again. The answer is 409 while a host runs a version before 0.9.0.
+        and then again with the chunks that the answer lists. When none is missing, the image has a whole replica again.
       parameters:
       - {name: X-Tessera-Encoding, in: header, schema: {type: string, enum: [chunks]}, description: The chunks behind the manifest are encoded (docs/formats.md).}
       x-access: admin
@@ -2134,7 +2134,7 @@ paths:
       tags: [Uploads]
       summary: Begin an upload that needs only the chunks that the cluster lacks
       description: >-
-        Send its pieces with sendPieceChunks, and seal it like any other upload. The answer is 409 if the cluster has another chunk_bytes or a host before 0.9.0,
+        Send its pieces with sendPieceChunks, and seal it like any other upload. The answer is 409 if the cluster has another chunk_bytes,
         and for a stored form while share_snapshot_blocks is off.
       x-access: admin
       security:
@@ -3104,7 +3104,7 @@ paths:
         schema: {type: boolean}
       - name: stage
         in: query
-        description: With true, the data is staged for imports. Hosts before 0.7 ignore it, so ask for can_stage first.
+        description: With true, the data is staged for imports.
         schema: {type: boolean}
       - name: fingerprint
         in: query
@@ -3585,7 +3585,7 @@ paths:
       parameters:
       - name: image
         in: query
-        description: Name only the image with this id. Hosts of 1.0.0 ignore it.
+        description: Name only the image with this id.
         schema: {type: string}
       responses:
         '200':
@@ -3609,7 +3609,7 @@ paths:
                     description: The hosts have lost the data of more images than they can name.
                   unavailable:
                     type: array
-                    description: The ids of the images that cannot be downloaded until hosts or disks are back. Hosts of 1.0.0 leave it out.
+                    description: The ids of the images that cannot be downloaded until hosts or disks are back.
                     items: {type: string}
                   more_unavailable:
                     type: boolean
@@ -4138,7 +4138,7 @@ components:
         replicas_then: {type: integer}
         images_incomplete: {type: integer}
         waits_for: {type: array, items: {type: string}}
-        waits_for_upgrade: {type: array, items: {type: string}}
+        waits_for_upgrade: {type: array, items: {type: string}, description: It is always empty.}
         unanswered_hosts: {type: array, items: {type: string}}
         incomplete_images: {type: array, items: {type: string}}
         unconfirmed_images: {type: array, items: {type: string}}
@@ -4373,7 +4373,7 @@ components:
         has_plain: {type: boolean, description: "Compression was turned on since the host started, and it had chunks from before."}
         refused_replicas:
           type: array
-          description: Some of the replicas that the host has no room for, which 0.8.0 calls `refusals`. Each needs between `low` and `high` bytes.
+          description: Some of the replicas that the host has no room for. Each needs between `low` and `high` bytes.
           items:
             type: object
             properties:

@@ -123,10 +123,14 @@ struct login_user {
     char name[IDENTITY_NAME_BYTES + 1], domain[IDENTITY_ID_MAX + 1];
 };
 
-/* Looks for the user of that name in a domain that the caller may read. One with a role on the
- * project is taken rather than another that was found before. */
+/* The users of one name, in the domains that the caller may read. */
+struct namesakes {
+    size_t count, with_role; /* the latter have a role on the file's project */
+};
+
+/* One with a role on the project is taken rather than another that was found before. */
 static int look_in(struct api_req *r, struct meta_view *view, const char *domain,
-                   const char *project, bool *found, struct login_user *out)
+                   const char *project, struct namesakes *found, struct login_user *out)
 {
     json_auto_t *user = NULL;
     unsigned roles = 0;
@@ -137,27 +141,47 @@ static int look_in(struct api_req *r, struct meta_view *view, const char *domain
         return rv == TSR_ENOENT ? 0 : rv;
     }
     rv = identity_roles_assigned(view, json_str_or(user, "id", ""), SCOPE_PROJECT, project, &roles);
-    if (rv != 0) {
-        return rv == TSR_ENOENT ? 0 : rv;
+    if (rv != 0 && rv != TSR_ENOENT) {
+        return rv;
     }
-    if (roles != 0 || !*found) {
+    if (roles != 0 || found->count == 0) {
         (void)str_copy(out->domain, sizeof(out->domain), domain);
-        *found = true;
     }
+    found->count++;
+    found->with_role += roles != 0;
     return 0;
 }
 
-/* The user in the query, by id or by name, or the caller. A name may belong to the caller's domain
- * or to that of the project; the former also if nobody is found. */
+/* A caller who may not look users up gets the name with the domain that @out has. */
+static int user_named(struct api_req *r, struct meta_view *view, const char *project,
+                      struct login_user *out, struct err *err)
+{
+    json_auto_t *domains = NULL;
+    struct namesakes found = {0};
+    int rv = meta_dir_list(view, DIR_DOMAIN, "", "", IDENT_LIST_MAX, &domains);
+    for (size_t i = 0; i < json_array_size(domains) && rv == 0; i++) {
+        rv = look_in(r, view, json_str_or(json_array_get(domains, i), "id", ""), project, &found,
+                     out);
+    }
+    if (rv == 0 && found.count == 0 && ident_may(r, IDENT_READ, out->domain)) {
+        return err_set(err, TSR_ENOENT, "Could not find user: %.100s.", out->name);
+    }
+    if (rv == 0 && found.count > 1 && found.with_role != 1) {
+        return err_set(err, TSR_ECONFLICT, "More than one user has the name %.100s; use its id.",
+                       out->name);
+    }
+    return rv;
+}
+
+/* The user in the query, by id or by name, or the caller. */
 static int user_wanted(struct api_req *r, struct meta_view *view, const char *project,
-                       struct login_user *out)
+                       struct login_user *out, struct err *err)
 {
     const struct caller *c = &r->caller;
     const char *asked = api_param(r, "user");
-    const char *own = c->user_domain_id[0] != '\0' ? c->user_domain_id : "default";
-    bool found = false;
     json_auto_t *record = NULL;
-    (void)str_copy(out->domain, sizeof(out->domain), own);
+    (void)str_copy(out->domain, sizeof(out->domain),
+                   c->user_domain_id[0] != '\0' ? c->user_domain_id : "default");
     if (asked == NULL || asked[0] == '\0') {
         (void)str_copy(out->name, sizeof(out->name),
                        c->user_name[0] != '\0' ? c->user_name : "admin");
@@ -166,26 +190,12 @@ static int user_wanted(struct api_req *r, struct meta_view *view, const char *pr
     (void)str_copy(out->name, sizeof(out->name), asked);
     int rv = meta_dir_get(view, DIR_USER, asked, &record);
     const char *domain = json_str_or(record, "domain_id", "default");
-    if (rv == 0 && ident_may(r, IDENT_READ, domain)) {
+    if (rv == 0 && (ident_may(r, IDENT_READ, domain) || ident_self(r, asked))) {
         (void)str_copy(out->name, sizeof(out->name), json_str_or(record, "name", ""));
         (void)str_copy(out->domain, sizeof(out->domain), domain);
-        found = true;
+        return 0;
     }
-    json_decref(record);
-    record = NULL;
-    if (found || (rv != 0 && rv != TSR_ENOENT)) {
-        return rv;
-    }
-    rv = look_in(r, view, own, project, &found, out);
-    if (rv != 0) {
-        return rv == TSR_ENOENT ? 0 : rv;
-    }
-    rv = ident_project_shown(r, view, project, &record);
-    if (rv != 0) {
-        return rv == TSR_ENOENT ? 0 : rv;
-    }
-    rv = look_in(r, view, json_str_or(record, "domain_id", "default"), project, &found, out);
-    return rv == TSR_ENOENT ? 0 : rv;
+    return rv == 0 || rv == TSR_ENOENT ? user_named(r, view, project, out, err) : rv;
 }
 
 /* While the cluster's authority is being replaced, clients need the certificates of both. */
@@ -200,7 +210,7 @@ static void put_authority_change(struct buf *out, struct meta_view *view)
 }
 
 static int write_rc(struct api_req *r, struct meta_view *view, const char *origin,
-                    const char *interface, const char *project, struct buf *out)
+                    const char *interface, const char *project, struct buf *out, struct err *err)
 {
     struct login_user user;
     char url[IDENT_URL_MAX];
@@ -227,7 +237,7 @@ static int write_rc(struct api_req *r, struct meta_view *view, const char *origi
     if (rv != 0) {
         return rv;
     }
-    rv = user_wanted(r, view, project, &user);
+    rv = user_wanted(r, view, project, &user, err);
     if (rv != 0) {
         return rv;
     }
@@ -257,6 +267,7 @@ static void openrc(struct api_req *r)
     struct meta_view *view = api_view(r);
     buf_auto_t out = {0};
     url_fit_auto_t fit = {0};
+    struct err err = {0};
     if (view == NULL) {
         return;
     }
@@ -275,12 +286,12 @@ static void openrc(struct api_req *r)
     }
     rv = url_fit_open(r, view, &fit);
     if (rv == 0) {
-        rv = write_rc(r, view, origin, interface, project, &out);
+        rv = write_rc(r, view, origin, interface, project, &out, &err);
     }
     meta_view_close(view);
     buf_append(&out, "", 1);
     if (rv != 0 || out.failed) {
-        api_error(r, rv != 0 ? rv : TSR_ENOMEM, NULL);
+        api_error(r, rv != 0 ? rv : TSR_ENOMEM, &err);
     } else if (format != NULL && strcmp(format, "json") == 0) {
         api_json(r, 200, render(&fit, origin, (const char *)out.data));
     } else {

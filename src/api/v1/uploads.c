@@ -128,7 +128,12 @@ static void list(struct api_req *r)
     if (view == NULL) {
         return;
     }
-    int rv = image_pieces_list(view, &r->caller, &out);
+    struct caller in_project = r->caller; /* administrators also upload for other projects */
+    const char *owner = api_param(r, "owner");
+    if (owner != NULL && (r->caller.local_admin || caller_is_admin(&r->caller))) {
+        (void)str_copy(in_project.project_id, sizeof(in_project.project_id), owner);
+    }
+    int rv = image_pieces_list(view, &in_project, &out);
     meta_view_close(view);
     uint32_t chunk_bytes = image_pieces_digest_chunk_bytes(r->o->image);
     if (rv == 0 && chunk_bytes > 0) { /* it is only advice, so it may be left out */

@@ -7,7 +7,6 @@
 #include "cli/help/commands.h"
 #include "cli/help/help.h"
 #include "cli/options.h"
-#include "cli/terminal/confirm.h"
 #include "cli/terminal/display.h"
 #include "tessera/base/assert.h"
 #include "tessera/client/clouds.h"
@@ -75,7 +74,6 @@ static int run_cli(int argc, char **argv)
     if (cli.version) {
         return help_version(&cli);
     }
-    cli_confirm_use(cli.json ? stderr : stdout);
     if (cli.help) {
         if (cli.json) {
             help_json();

@@ -12,6 +12,7 @@ enum { OPTIONS_MAX = 64 };
 struct scan {
     const struct cli_command *command;
     bool seen[OPTIONS_MAX]; /* by the option's place in the declaration */
+    int operands;           /* so far */
     struct syntax found;
 };
 
@@ -64,11 +65,31 @@ static bool allows_operand(const struct cli_command *c)
     return c->operands != NULL;
 }
 
+/* An empty word names nothing. But a setting may be given an empty value, and another program an
+ * empty argument. */
+static bool may_be_empty(const struct cli_command *c, int position)
+{
+    const char *last = c->operands != NULL ? strrchr(c->operands, ' ') : NULL;
+    return last != NULL && ((position == 1 && strcmp(last, " [VALUE]") == 0) ||
+                            (position > 1 && strcmp(last, " COMMAND...") == 0));
+}
+
+static void scan_operand(struct scan *s, const char *word)
+{
+    if (word[0] == '\0' && !may_be_empty(s->command, s->operands)) {
+        note(&s->found.fatal, SYNTAX_EMPTY, NULL, word);
+    }
+    s->operands++;
+}
+
 /* @word stands before "--", and is no option of the command. */
 static void scan_other(struct scan *s, const char *word, const char *next)
 {
     const struct cli_global *global = options_find_global(word);
     bool is_operand = !str_starts(word, "--") && allows_operand(s->command);
+    if (global == NULL && (is_operand || word[0] == '\0')) {
+        scan_operand(s, word);
+    }
     if (global != NULL) { /* its first correct use has been taken */
         note(is_operand ? &s->found.tolerated : &s->found.fatal,
              judge_option(&global->option, word, next, true), &global->option, word);
@@ -116,6 +137,9 @@ struct syntax syntax_check(const struct cli *cli, const struct cli_command *comm
             scan_other(&s, word, next);
             at++;
         }
+    }
+    for (int i = at; i < cli->argc; i++) {
+        scan_operand(&s, cli->argv[i]);
     }
     if (at < cli->argc && !allows_operand(command)) {
         note(&s.found.fatal, SYNTAX_UNKNOWN, NULL, cli->argv[at]);

@@ -17,11 +17,12 @@ enum syntax_kind {
     SYNTAX_UNWANTED_VALUE,  /* --dry-run=yes */
     SYNTAX_REPEATED,
     SYNTAX_ABSENT, /* a required option */
+    SYNTAX_EMPTY,  /* an operand, as a script's unset variable gives it */
 };
 
 struct syntax_mistake {
     enum syntax_kind kind;
-    const struct cli_option *option; /* NULL for SYNTAX_UNKNOWN */
+    const struct cli_option *option; /* NULL for SYNTAX_UNKNOWN and SYNTAX_EMPTY */
     const char *word;                /* NULL for SYNTAX_ABSENT */
 };
 

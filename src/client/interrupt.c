@@ -7,6 +7,9 @@
 
 #include "tessera/base/assert.h"
 
+static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
+
+static struct sigaction before_hold[array_len(numbers)], pipe_before_hold;
 static volatile sig_atomic_t came; /* the signal, or 0 */
 static const char *farewell;
 
@@ -26,7 +29,6 @@ static void say(int number)
  * which is no wish of the user. */
 static void handle(void (*handler)(int), int flags)
 {
-    static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
     struct sigaction action = {.sa_handler = handler, .sa_flags = flags}, now;
     for (size_t i = 0; i < array_len(numbers); i++) {
         if (numbers[i] == SIGINT || sigaction(numbers[i], NULL, &now) != 0 ||
@@ -56,6 +58,29 @@ void interrupt_say(const char *hint)
 {
     farewell = hint;
     handle(say, 0);
+}
+
+void interrupt_hold(void)
+{
+    for (size_t i = 0; i < array_len(numbers); i++) {
+        (void)sigaction(numbers[i], NULL, &before_hold[i]);
+    }
+    (void)sigaction(SIGPIPE, &(struct sigaction){.sa_handler = SIG_IGN}, &pipe_before_hold);
+    handle(note, (int)SA_RESETHAND | SA_RESTART);
+}
+
+void interrupt_release(void)
+{
+    (void)sigaction(SIGPIPE, &pipe_before_hold, NULL);
+    for (size_t i = 0; i < array_len(numbers); i++) {
+        if (numbers[i] == came && before_hold[i].sa_handler == SIG_IGN) {
+            before_hold[i].sa_handler = SIG_DFL;
+        }
+        (void)sigaction(numbers[i], &before_hold[i], NULL);
+    }
+    if (came != 0) {
+        (void)raise(came);
+    }
 }
 
 int interrupt_end(int code)

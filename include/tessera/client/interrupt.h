@@ -16,6 +16,12 @@ bool interrupt_stops(void *arg);
  * work goes on in the cluster. */
 void interrupt_say(const char *hint);
 
+/* Between these two calls such a signal only makes interrupt_came true, so that the caller can end
+ * its step and report it. interrupt_release then lets the signal do what it would have done. A
+ * second signal does that at once. A reader of the output that has gone ends nothing meanwhile. */
+void interrupt_hold(void);
+void interrupt_release(void);
+
 /* The exit code of a command that would end with @code. If it ends early because of SIGTERM or
  * SIGHUP, it ends by that signal, as it would if it had nothing to clean up. */
 int interrupt_end(int code);

@@ -1,5 +1,6 @@
 #include "agents/backup/backup_dir.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -139,6 +140,20 @@ static int check_for_init(const struct backup_dir *dir, struct err *err)
     return rv == 0 ? 0 : err_set(err, rv, "it cannot be listed: %s", err_text(rv));
 }
 
+bool backup_dir_has_backups(const char *path)
+{
+    DIR *list = opendir(path);
+    const struct dirent *entry;
+    bool found = false;
+    while (list != NULL && !found && (entry = readdir(list)) != NULL) {
+        found = backup_folder_is_backup(entry->d_name);
+    }
+    if (list != NULL) {
+        (void)closedir(list);
+    }
+    return found;
+}
+
 static int check_format(struct backup_dir *dir, enum backup_dir_use use, struct err *err)
 {
     int rv = read_format(dir);
@@ -159,6 +174,12 @@ static int check_format(struct backup_dir *dir, enum backup_dir_use use, struct 
             err, TSR_ECORRUPT,
             "format.json is %s; `tessera backup create %s --data --init` writes it again",
             rv == TSR_ENOENT ? "missing" : "damaged", dir->path);
+    }
+    if (backup_dir_has_backups(dir->path)) {
+        return err_set(
+            err, TSR_ENOENT,
+            "its backups have no image data, because they were made without --data. This "
+            "command needs a directory that `backup create --data --init` has begun");
     }
     return err_set(
         err, TSR_ENOENT,

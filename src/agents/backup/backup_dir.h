@@ -27,6 +27,8 @@ enum backup_dir_use {
 
 /* Whether @path is such a directory, even if it has lost its format.json. */
 bool backup_dir_is(const char *path);
+/* Whether it has files that are named as backups, with image data or without. */
+bool backup_dir_has_backups(const char *path);
 /* Whether the path @file is in such a directory, which is then in @dir_out. */
 bool backup_dir_holds(const char *file, char dir_out[USER_FILE_ROOM]);
 /* Waits for the lock. TSR_ENOENT: it is no such directory; TSR_ENOTSUP: a newer version wrote it.

@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/observer.h"
 #include "tessera/model/backup_file.h"
 #include "tessera/model/image_form.h"
@@ -275,6 +276,9 @@ static int delete_or_spare(struct backup_prune *prune, const struct history *h, 
     if (prune->deleted != NULL) {
         json_array_append_new(prune->deleted, json_string(b->name));
     }
+    if (prune->tell != NULL) {
+        prune->tell(prune, b->name);
+    }
     return 0;
 }
 
@@ -283,7 +287,7 @@ static bool prune_history(struct backup_prune *prune, struct history *h)
     bool done = true;
     apply_retention(h, &prune->retention);
     keep_ends_of_branches(h);
-    for (struct backup *b = h->backups; b < h->backups + h->count; b++) {
+    for (struct backup *b = h->backups; b < h->backups + h->count && !interrupt_came(); b++) {
         struct err err = {0};
         int rv = b->state.kept ? 0 : delete_or_spare(prune, h, b, &err);
         if (rv != 0 && rv != TSR_ENOENT) { /* otherwise another host's command prunes, too */

@@ -11,6 +11,7 @@ struct backup_prune {
     bool given[KEEP_RULES]; /* which options were there */
     bool dry_run;
     json_t *deleted; /* NULL, or the caller's array, which gets the names */
+    void (*tell)(const struct backup_prune *prune, const char *name); /* after each; may be NULL */
     /* The results: the images for which backups were kept beyond the rules, and what to do. */
     int64_t spared_images;
     char advice[256];

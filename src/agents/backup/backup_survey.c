@@ -7,6 +7,7 @@
 #include "agents/backup/backup_kept.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/observer.h"
 #include "tessera/sys/fs.h"
 
@@ -193,6 +194,9 @@ static int mark_all(struct collection *c)
 static int remove_unmarked(void *arg, enum backup_kind kind, const struct chunk_id *id)
 {
     struct collection *c = arg;
+    if (interrupt_came()) {
+        return TSR_ECANCELED;
+    }
     bool needed = kind == BACKUP_MANIFEST ? map_get(&c->manifests, id, sizeof(*id)) != NULL
                                           : id_set_has(&c->chunks, id);
     if (needed) {
@@ -217,17 +221,17 @@ static int sweep(struct collection *c)
     }
     return rv == 0 ? 0
                    : err_set(c->err, rv, "data that no backup needs cannot be deleted: %s",
-                             err_text(rv));
+                             rv == TSR_ECANCELED ? "the command was interrupted" : err_text(rv));
 }
 
 int backup_survey_collect(const struct backup_dir *dir, int64_t *freed, struct err *err)
 {
     struct collection c = {.dir = dir, .err = err};
     int rv = mark_all(&c) != 0 ? TSR_EAGAIN : backup_dir_check_lock(dir, err);
-    if (rv == 0) {
+    if (rv == 0 && freed != NULL) {
         rv = sweep(&c);
+        *freed += c.freed;
     }
-    *freed += c.freed;
     map_free(&c.manifests);
     id_set_clear(&c.chunks);
     return rv;

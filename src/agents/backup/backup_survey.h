@@ -31,7 +31,7 @@ bool backup_survey_judge(struct backup_survey *s, json_t *backup);
 
 /* Deletes the chunks and manifests that no backup names, and adds their bytes to *freed. The caller
  * holds the lock alone. TSR_EAGAIN: nothing was deleted, because a backup or one of its manifests
- * cannot be read. */
+ * cannot be read. Without @freed, it only checks that. */
 int backup_survey_collect(const struct backup_dir *dir, int64_t *freed, struct err *err);
 
 #endif

@@ -17,6 +17,7 @@
 #include "tessera/model/backup_file.h"
 #include "tessera/model/image_fields.h"
 #include "tessera/model/image_form.h"
+#include "tessera/model/image_status.h"
 
 struct extraction {
     const struct cli *cli;
@@ -26,7 +27,10 @@ struct extraction {
     const char *file;    /* the one that has the record; NULL until its search has ended */
     json_t *record;
     bool has_data, by_id, salvages;
-    bool by_end; /* no image has that name, so the word is the end of an id */
+    bool passed_empty; /* a newer image of that name has no data */
+    bool takes_empty;  /* no backup has data under that name, so a record without any counts */
+    bool data_seen;    /* some image that fits the word has data */
+    bool by_end;       /* no image has that name, so the word is the end of an id */
     struct chunk_id manifest;
     size_t fitting;    /* images of that name in @file that are not deleted */
     json_t *namesakes; /* id -> {owner, created, deleted, backup}, from its newest backup */
@@ -83,7 +87,13 @@ static int match_image(void *arg, const struct backup_image *image)
                                             "deleted", deleted, "backup", x->reading));
     }
     /* A name means no image that its owner had deleted by then. */
-    if (x->file != NULL || (deleted && !by_id && !x->by_end)) {
+    x->data_seen = x->data_seen || image->has_data;
+    bool by_name = !by_id && !x->by_end;
+    if (x->file != NULL || (deleted && by_name)) {
+        return 0;
+    }
+    if (by_name && !image->has_data && !x->takes_empty) {
+        x->passed_empty = true;
         return 0;
     }
     json_decref(x->record);
@@ -158,7 +168,8 @@ static int search_backups(struct extraction *x, const json_t *backups, const cha
                        only != NULL ? only : "");
     }
     if (x->record == NULL && json_object_size(x->namesakes) > 0) {
-        return err_set(err, TSR_ENOENT, "only deleted images have this name: use the id");
+        return err_set(err, TSR_ENOENT, "only deleted images have this name%s: use the id",
+                       x->passed_empty ? " and data" : "");
     }
     if (x->record == NULL) {
         return err_set(err, TSR_ENOENT, "no backup%s has an image with this id or name",
@@ -172,6 +183,10 @@ static int find_image(struct extraction *x, const json_t *backups, const char *o
                       struct err *err)
 {
     int rv = search_backups(x, backups, only, err);
+    if (rv != 0 && x->passed_empty && !x->data_seen) {
+        x->takes_empty = true;
+        return search_backups(x, backups, only, err);
+    }
     x->by_end = rv != 0 && json_object_size(x->namesakes) == 0 && images_may_be_id_part(x->word);
     return x->by_end ? search_backups(x, backups, only, err) : rv;
 }
@@ -272,6 +287,26 @@ static int write_data(const struct extraction *x, struct extract *data, const ch
     return output_close(&to, fd, good) ? CLI_OK : CLI_FAILED;
 }
 
+/* A record that is only queued can be imported as such, but one that was getting data would pass
+ * for the image. */
+static int check_data(const struct extraction *x)
+{
+    const char *id = json_str_or(x->record, "id", "");
+    if (x->has_data) {
+        if (x->passed_empty) {
+            (void)fprintf(
+                stderr,
+                "tessera: note that another image of this name has no data, and was skipped\n");
+        }
+        return CLI_OK;
+    }
+    bool queued = image_status_in(x->record, IMAGE_QUEUED);
+    (void)fprintf(stderr,
+                  "tessera: %simage %s was %s when %s was made, so that has no data of it\n",
+                  queued ? "warning: " : "", id, json_str_or(x->record, "status", "?"), x->file);
+    return queued ? CLI_OK : CLI_FAILED;
+}
+
 static int write_export(void *arg, const char *out)
 {
     const struct extraction *x = arg;
@@ -329,8 +364,10 @@ int cmd_backup_extract(struct cli *cli)
     bool found = backup_dir_open(&dir, cli->argv[0], BACKUP_DIR_READ, &err) == 0 &&
                  backup_kept_list_own(&dir, &backups, &err) == 0 &&
                  find_image(&x, backups, only, &err) == 0;
-    int rv =
-        found ? export_folder_fill(cli->argv[2], write_export, &x) : complain(cli->argv[0], &err);
+    int rv = found ? check_data(&x) : complain(cli->argv[0], &err);
+    if (rv == CLI_OK) {
+        rv = export_folder_fill(cli->argv[2], write_export, &x);
+    }
     if (!found) {
         print_namesakes(namesakes);
     }

@@ -8,6 +8,7 @@
 #include "cli/backup/commands.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
+#include "tessera/client/interrupt.h"
 
 static int complain(const char *path, const char *why)
 {
@@ -48,20 +49,30 @@ static int delete_data(const struct backup_dir *dir, int64_t *freed)
     return rv == 0 ? CLI_OK : complain(dir->path, err.msg);
 }
 
-static void print_pruned(const struct backup_prune *prune, int64_t freed)
+static void print_backup(const struct backup_prune *prune, const char *file)
 {
-    char size[32], name[600];
-    for (size_t i = 0; i < json_array_size(prune->deleted); i++) {
-        const char *file = json_string_value(json_array_get(prune->deleted, i));
-        (void)printf("%s %s\n", prune->dry_run ? "would delete" : "deleted",
-                     quote_log(file, name, sizeof(name)));
-    }
-    if (prune->dry_run) {
+    char name[600];
+    (void)printf("%s %s\n", prune->dry_run ? "would delete" : "deleted",
+                 quote_log(file, name, sizeof(name)));
+    (void)fflush(stdout);
+}
+
+/* It also tells what went before a failure or a signal. */
+static void print_result(const struct cli *cli, const struct backup_prune *prune, int64_t freed,
+                         int rv)
+{
+    char size[32];
+    if (cli->json && (rv == CLI_OK || json_array_size(prune->deleted) > 0 || freed > 0)) {
+        json_auto_t *out =
+            json_pack("{s:I,s:O}", "freed_bytes", (json_int_t)freed, "deleted", prune->deleted);
+        print_json(out);
+    } else if (!cli->json && !cli->quiet && prune->dry_run) {
         (void)puts("Nothing was changed.");
-        return;
+    } else if (!cli->json && !cli->quiet && (rv == CLI_OK || freed > 0)) {
+        format_bytes(freed, size);
+        (void)printf("freed %s\n", size);
     }
-    format_bytes(freed, size);
-    (void)printf("freed %s\n", size);
+    (void)fflush(stdout);
 }
 
 int cmd_backup_prune(struct cli *cli)
@@ -84,20 +95,15 @@ int cmd_backup_prune(struct cli *cli)
         return complain(dir.path, "it holds no backup, so all of its image data would be deleted. "
                                   "If you want that, add --force");
     }
-    if (retention_is_set(&prune.retention) && delete_backups(&prune, &dir, backups) != CLI_OK) {
-        return CLI_FAILED;
+    prune.tell = cli->json || cli->quiet ? NULL : print_backup;
+    interrupt_hold();
+    int rv = retention_is_set(&prune.retention) ? delete_backups(&prune, &dir, backups) : CLI_OK;
+    if (rv == CLI_OK && !interrupt_came()) {
+        rv = delete_data(&dir, prune.dry_run ? NULL : &freed);
     }
-    if (!prune.dry_run && delete_data(&dir, &freed) != CLI_OK) {
-        return CLI_FAILED;
-    }
-    if (cli->json) {
-        json_auto_t *out =
-            json_pack("{s:I,s:O}", "freed_bytes", (json_int_t)freed, "deleted", deleted);
-        print_json(out);
-    } else if (!cli->quiet) {
-        print_pruned(&prune, freed);
-    }
-    return CLI_OK;
+    print_result(cli, &prune, freed, rv);
+    interrupt_release();
+    return rv;
 }
 
 bool cmd_backup_take_rules(struct cli *cli, struct backup_prune *prune)

@@ -263,7 +263,12 @@ static int turn_on(struct change *c, const char *dir)
                   !has_state(service, "failed") && backup_dir_is(dir);
     /* Only an operator who names the directory may start an empty one, as with --init. */
     if (c->dir == NULL && !backup_dir_is(dir)) {
-        (void)fprintf(stderr, "tessera: %s holds no backups. Is its disk mounted?\n", dir);
+        (void)fprintf(stderr,
+                      backup_dir_has_backups(dir)
+                          ? "tessera: the backups in %s have no image data. To begin such backups "
+                            "there, name the directory\n"
+                          : "tessera: %s holds no backups. Is its disk mounted?\n",
+                      dir);
         return CLI_FAILED;
     }
     if (moves && has_state(service, "activating")) {

@@ -8,8 +8,8 @@
 #include "agents/backup/backup_facts.h"
 #include "agents/backup/backup_order.h"
 #include "agents/backup/backup_survey.h"
+#include "cli/change.h"
 #include "cli/cli.h"
-#include "cli/terminal/confirm.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 
@@ -182,18 +182,20 @@ int restore_choice_make(const struct backup_dir *dir, const json_t *status, bool
                                restore_choice_began(status, chosen);
         return continues_drill ? check_drill(dir, backups, chosen) : CLI_OK;
     }
+    change_auto_t c = {.yes = yes};
     if (has_alternative(backups, chosen)) {
-        print_choice(dir, backups, chosen);
-        return cli_confirm(yes);
+        c.consent = CHANGE_NEEDS_YES;
+    } else if (has_shrunk(backups, chosen)) {
+        change_question(&c, CHANGE_ASKS_PERSON,
+                        "An older backup has more than twice as many images.");
+    } else if (backup_order_is_branched(backups) ||
+               (json_bool(chosen, "stale", false) && json_array_size(backups) > 1)) {
+        change_question(&c, CHANGE_ASKS_PERSON,
+                        "A host without a quorum has made one of the last backups.");
+    } else {
+        return CLI_OK;
     }
-    if (has_shrunk(backups, chosen)) {
-        print_choice(dir, backups, chosen);
-        return cli_confirm_loss(yes, "An older backup has more than twice as many images.");
-    }
-    if (backup_order_is_branched(backups) ||
-        (json_bool(chosen, "stale", false) && json_array_size(backups) > 1)) {
-        print_choice(dir, backups, chosen);
-        return cli_confirm_loss(yes, "A host without a quorum has made one of the last backups.");
-    }
-    return CLI_OK;
+    print_choice(dir, backups, chosen);
+    change_question(&c, c.consent, "This restores %s.", shown_path(dir, chosen, path));
+    return change_ask(&c);
 }

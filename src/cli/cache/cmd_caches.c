@@ -3,22 +3,36 @@
 #include <string.h>
 
 #include "cli/cache/commands.h"
+#include "cli/change.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 
-int cache_call(struct cli *cli, const char *method, const char *prefix, const char *word,
-               json_t **out)
+enum { CACHE_PATH = 1024 };
+
+static bool make_path(const char *prefix, const char *word, char path[CACHE_PATH])
 {
-    char path[1024];
     char_auto_t *encoded = connection_encode(word);
-    int size = encoded != NULL ? snprintf(path, sizeof(path), "%s%s", prefix, encoded) : -1;
-    if (word[0] == '\0' || size < 0 || (size_t)size >= sizeof(path)) {
+    int size = encoded != NULL ? snprintf(path, CACHE_PATH, "%s%s", prefix, encoded) : -1;
+    if (word[0] == '\0' || size < 0 || size >= CACHE_PATH) {
         (void)fputs("tessera: the name is empty or too long\n", stderr);
-        return CLI_USAGE;
+        return false;
     }
-    return cli_call(cli, method, path, NULL, out);
+    return true;
+}
+
+int cache_get(struct cli *cli, const char *prefix, const char *word, json_t **out)
+{
+    char path[CACHE_PATH];
+    return make_path(prefix, word, path) ? cli_call(cli, "GET", path, NULL, out) : CLI_USAGE;
+}
+
+int cache_delete(struct cli *cli, const char *prefix, const char *kind, const char *done)
+{
+    char path[CACHE_PATH];
+    const struct change_request request = {kind, cli->argv[0], done, "DELETE", path, NULL};
+    return make_path(prefix, cli->argv[0], path) ? change_send(cli, &request, NULL) : CLI_USAGE;
 }
 
 static void add_row(struct table *t, const json_t *cache)
@@ -84,9 +98,9 @@ static int read_caches(struct cli *cli, const char *image, const char *tag, json
     if (image != NULL) {
         char id[CLI_IMAGE_ID];
         int rv = cli_find_image(cli, image, id);
-        return rv == CLI_OK ? cache_call(cli, "GET", "/v1/caches?image=", id, out) : rv;
+        return rv == CLI_OK ? cache_get(cli, "/v1/caches?image=", id, out) : rv;
     }
-    return tag != NULL ? cache_call(cli, "GET", "/v1/caches?tag=", tag, out)
+    return tag != NULL ? cache_get(cli, "/v1/caches?tag=", tag, out)
                        : cli_call(cli, "GET", "/v1/caches", NULL, out);
 }
 
@@ -128,7 +142,7 @@ int cmd_cache_remove(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cache_call(cli, "DELETE", "/v1/caches/", cli->argv[0], NULL);
+    rv = cache_delete(cli, "/v1/caches/", "cache", "removed");
     if (rv != CLI_OK) {
         return rv;
     }

@@ -92,7 +92,7 @@ int cmd_cache_orders(struct cli *cli)
     json_auto_t *answer = NULL;
     int rv = cli->argc > 1 ? CLI_USAGE : cli_connect(cli);
     if (rv == CLI_OK) {
-        rv = cli->argc == 1 ? cache_call(cli, "GET", "/v1/cache-orders/", cli->argv[0], &answer)
+        rv = cli->argc == 1 ? cache_get(cli, "/v1/cache-orders/", cli->argv[0], &answer)
                             : cli_call(cli, "GET", "/v1/cache-orders", NULL, &answer);
     }
     if (rv == CLI_OK && cli->json) {
@@ -112,7 +112,7 @@ int cmd_cache_cancel(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cache_call(cli, "DELETE", "/v1/cache-orders/", cli->argv[0], NULL);
+    rv = cache_delete(cli, "/v1/cache-orders/", "order", "canceled");
     if (rv != CLI_OK) {
         return rv;
     }

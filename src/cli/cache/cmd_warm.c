@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/cache/commands.h"
+#include "cli/change.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
@@ -138,7 +139,10 @@ int cmd_cache_warm(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cli_call(cli, "POST", "/v1/cache-orders", request, &order);
+    rv = change_send(
+        cli,
+        &(struct change_request){"the order", NULL, "given", "POST", "/v1/cache-orders", request},
+        &order);
     if (rv != CLI_OK) {
         return rv;
     }

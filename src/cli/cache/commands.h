@@ -12,9 +12,11 @@ int cmd_cache_warm(struct cli *cli);
 int cmd_cache_orders(struct cli *cli);
 int cmd_cache_cancel(struct cli *cli);
 
-/* As cli_call without a body. The path is @prefix followed by the user's @word, encoded. */
-int cache_call(struct cli *cli, const char *method, const char *prefix, const char *word,
-               json_t **out);
+/* As cli_call for a GET. The path is @prefix followed by the user's @word, encoded. */
+int cache_get(struct cli *cli, const char *prefix, const char *word, json_t **out);
+/* Deletes what the first operand names below @prefix. @kind and @done are as in a change_request.
+ */
+int cache_delete(struct cli *cli, const char *prefix, const char *kind, const char *done);
 /* Prints how far an order is: a row for each cache if @each, and the totals. */
 void cache_print_order(const json_t *order, bool each);
 /* Returns whether more images have the order's tag than it covers. */

@@ -3,11 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/change.h"
 #include "cli/cli.h"
 #include "cli/cluster/commands.h"
-#include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/clock.h"
 
@@ -185,29 +186,34 @@ int cmd_cert_list(struct cli *cli)
 
 /* --- renew ---------------------------------------------------------------------------------- */
 
-static int renew(struct cli *cli, const char *host)
+static void add_host(struct change *c, const char *name)
 {
-    json_auto_t *body = json_pack("{s:s}", "host", host);
-    int rv = cli_call(cli, "POST", "/v1/certs/renew", body, NULL);
-    if (rv == CLI_OK && !cli->quiet && !cli->json) {
-        (void)printf("Host %s has a new certificate.\n", host);
-    }
-    return rv;
+    json_auto_t *body = json_pack("{s:s}", "host", name);
+    change_add(c, name, body, NULL, "the certificate of host %s", name);
 }
 
-/* Goes on after a host that fails. Its reason was printed. */
-static int renew_all(struct cli *cli)
+static int select_hosts(struct change *c)
 {
     json_auto_t *all = NULL;
     json_t *h;
     size_t i;
-    int rv = cli_call(cli, "GET", "/v1/hosts", NULL, &all);
+    if (c->cli->argc == 1) {
+        add_host(c, c->cli->argv[0]);
+        return CLI_OK;
+    }
+    int rv = cli_call(c->cli, "GET", "/v1/hosts", NULL, &all);
     json_array_foreach(json_arr(all, "hosts"), i, h)
     {
-        int one = renew(cli, json_str_or(h, "name", ""));
-        if (rv == CLI_OK) {
-            rv = one;
-        }
+        add_host(c, json_str_or(h, "name", ""));
+    }
+    return rv;
+}
+
+static int renew(struct change *c, json_t *body)
+{
+    int rv = change_call(c, "POST", "/v1/certs/renew", body, NULL);
+    if (rv == CLI_OK && !c->cli->quiet && !c->cli->json) {
+        (void)printf("Host %s has a new certificate.\n", json_str(body, "host"));
     }
     return rv;
 }
@@ -215,11 +221,11 @@ static int renew_all(struct cli *cli)
 int cmd_cert_renew(struct cli *cli)
 {
     bool all = cli_flag(cli, "--all");
-    if (cli->argc != (all ? 0 : 1)) {
-        return CLI_USAGE;
-    }
-    int rv = cli_connect(cli);
-    return rv != CLI_OK ? rv : all ? renew_all(cli) : renew(cli, cli->argv[0]);
+    const struct change_verb verb = {
+        .done = "renewed", .several = all, .select = select_hosts, .act = renew};
+    change_auto_t c = {.cli = cli, .verb = &verb};
+    int rv = cli->argc == (all ? 0 : 1) ? cli_connect(cli) : CLI_USAGE;
+    return rv == CLI_OK ? change_run(&c) : rv;
 }
 
 /* --- rotate-ca ------------------------------------------------------------------------------ */
@@ -227,7 +233,10 @@ int cmd_cert_renew(struct cli *cli)
 static int order(struct cli *cli, const char *step)
 {
     json_auto_t *body = json_pack("{s:s}", "step", step);
-    return cli_call(cli, "POST", path_authority, body, NULL);
+    return change_send(
+        cli,
+        &(struct change_request){"the authority", NULL, "changed", "POST", path_authority, body},
+        NULL);
 }
 
 /* Waits until no host that is up is missing in this step. The cluster goes on without us. */
@@ -256,19 +265,41 @@ static int follow(struct cli *cli, const char *step, json_t **change)
     }
 }
 
+/* A yes is for the authorities that the cluster has now, and not for those of another change. */
+static int select_authorities(struct change *c)
+{
+    json_auto_t *all = NULL;
+    int rv = cli_call(c->cli, "GET", path_certs, NULL, &all);
+    json_t *facts = tsr_need(json_array()), *authority;
+    size_t i;
+    json_array_foreach(json_arr(all, "authorities"), i, authority)
+    {
+        (void)json_array_append(facts, json_object_get(authority, "pem"));
+    }
+    change_add(c, "", NULL, facts, "the authority");
+    return rv;
+}
+
 static int rotate(struct cli *cli, bool finish, bool yes, json_t **change)
 {
-    int rv = CLI_OK;
-    if (finish && !cli->json && !cli->quiet) {
-        (void)printf("This refuses all clients that do not trust the new authority yet.\n");
-    } else if (!finish && !cli->json && !cli->quiet) {
-        (void)printf(
-            "This creates a new authority, which the hosts trust along with the current one.\n"
-            "Clients notice nothing until you finish the change.\n");
+    static const struct change_verb verb = {.done = "changed", .select = select_authorities};
+    change_auto_t c = {.cli = cli, .verb = &verb, .yes = yes};
+    if (finish) {
+        change_question(&c, CHANGE_NEEDS_YES,
+                        "This refuses all clients that do not trust the new authority yet.");
+    } else {
+        change_question(
+            &c, CHANGE_NEEDS_YES,
+            "This creates a new authority, which the hosts trust along with the current one.");
+        change_question(&c, CHANGE_NEEDS_YES,
+                        "Clients notice nothing until you finish the change.");
     }
-    rv = cli_confirm(yes);
-    if (rv != CLI_OK) {
-        return rv;
+    if (yes && !cli->json && !cli->quiet) {
+        (void)fputs(c.question.data, stdout);
+    }
+    int rv = change_agree(&c);
+    if (rv != CLI_OK || change_count(&c) == 0) {
+        return rv != CLI_OK ? rv : CLI_REFUSED;
     }
     rv = order(cli, finish ? "finish" : "begin");
     return rv == CLI_OK ? follow(cli, finish ? "issue" : "trust", change) : rv;

@@ -6,9 +6,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/change.h"
 #include "cli/cli.h"
 #include "cli/cluster/commands.h"
-#include "cli/terminal/confirm.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
@@ -190,10 +190,10 @@ static bool add_file(json_t *body, const char *member, const char *path)
 
 /* --- installing and removing ---------------------------------------------------------------- */
 
-static bool warn_of_dropped(const json_t *names)
+static bool warn_of_dropped(const struct cli *cli, const json_t *names)
 {
     return print_list(
-        cli_confirm_stream(), "The hosts will present their own certificates for ", names,
+        change_preview(cli), "The hosts will present their own certificates for ", names,
         ".\nClients that trust only the installed certificate's authority will fail there.\n");
 }
 
@@ -211,20 +211,50 @@ static bool warn_of_browsers(const char *chain)
     return true;
 }
 
-static int confirm_change(const json_t *change, const char *chain, bool yes)
+struct installation {
+    json_t *body;   /* of the request */
+    json_t *change; /* what the host has said to its dry run */
+};
+
+static int select_certificate(struct change *c)
 {
+    struct installation *i = c->arg;
+    json_decref(i->change);
+    i->change = NULL;
+    int rv = outcome_call(c->cli, NULL, "PUT", path_installed, i->body, &i->change);
+    json_t *facts = json_pack("[O?,O?]", json_arr(i->change, "names_taken_over"),
+                              json_arr(i->change, "names_dropped"));
+    change_add(c, "", NULL, facts, "the certificate");
+    return rv;
+}
+
+static void show_change(struct change *c)
+{
+    const struct installation *i = c->arg;
     /* OpenStack's clients accept such a key, so a timer that renews it must go on. */
-    bool asks = warn_of_browsers(chain) && isatty(STDIN_FILENO) == 1;
+    bool odd_key = warn_of_browsers(json_str(i->body, "certificate"));
     bool taken =
-        print_list(cli_confirm_stream(), "Today the cluster's own authority serves ",
-                   json_arr(change, "names_taken_over"),
+        print_list(change_preview(c->cli), "Today the cluster's own authority serves ",
+                   json_arr(i->change, "names_taken_over"),
                    ".\nClients that connect there will need the CA of the new certificate.\n");
-    bool dropped = warn_of_dropped(json_arr(change, "names_dropped"));
-    const char *warning = json_str(json_obj(change, "certificate"), "warning");
+    bool dropped = warn_of_dropped(c->cli, json_arr(i->change, "names_dropped"));
+    const char *warning = json_str(json_obj(i->change, "certificate"), "warning");
     if (warning != NULL) {
-        (void)fprintf(cli_confirm_stream(), "The certificate has a fault: %s.\n", warning);
+        (void)fprintf(change_preview(c->cli), "The certificate has a fault: %s.\n", warning);
     }
-    return asks || taken || dropped || warning != NULL ? cli_confirm(yes) : CLI_OK;
+    bool harms = taken || dropped || warning != NULL;
+    if (harms || odd_key) {
+        change_question(c, harms ? CHANGE_NEEDS_YES : CHANGE_ASKS_PERSON,
+                        "This installs the certificate of %s on all hosts.", c->cli->argv[0]);
+    }
+}
+
+static int send_certificate(struct change *c, json_t *record)
+{
+    const struct installation *i = c->arg;
+    (void)record;
+    json_set_bool(i->body, "dry_run", false);
+    return change_call(c, "PUT", path_installed, i->body, NULL);
 }
 
 /* A timer renews with --quiet, and its log must have these too. They come before the wait, because
@@ -250,7 +280,11 @@ static void tell_side_effects(const struct cli *cli, const json_t *change)
 
 static int install(struct cli *cli, bool yes)
 {
-    json_auto_t *body = json_pack("{s:b}", "dry_run", true), *change = NULL;
+    static const struct change_verb verb = {.done = "installed",
+                                            .select = select_certificate,
+                                            .show = show_change,
+                                            .act = send_certificate};
+    json_auto_t *body = json_pack("{s:b}", "dry_run", true);
     if (!add_file(body, "certificate", cli->argv[0])) {
         return CLI_FAILED;
     }
@@ -259,13 +293,10 @@ static int install(struct cli *cli, bool yes)
     } else if (!add_file(body, "private_key", cli->argv[1])) {
         return CLI_FAILED;
     }
-    int rv = cli_call(cli, "PUT", path_installed, body, &change);
-    if (rv != CLI_OK ||
-        (rv = confirm_change(change, json_str(body, "certificate"), yes)) != CLI_OK) {
-        return rv;
-    }
-    json_set_bool(body, "dry_run", false);
-    rv = cli_call(cli, "PUT", path_installed, body, NULL);
+    struct installation installation = {.body = body};
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &installation, .yes = yes};
+    int rv = change_run(&c);
+    json_auto_t *change = installation.change;
     if (rv != CLI_OK) {
         return rv;
     }
@@ -273,23 +304,40 @@ static int install(struct cli *cli, bool yes)
     return follow(cli, json_obj(change, "certificate"));
 }
 
-static int uninstall(struct cli *cli, bool yes)
+static int select_installed(struct change *c)
 {
     json_auto_t *all = NULL;
-    int rv = cli_call(cli, "GET", path_certs, NULL, &all);
+    int rv = cli_call(c->cli, "GET", path_certs, NULL, &all);
     if (rv != CLI_OK) {
         return rv;
     }
     const json_t *cert = json_obj(json_obj(all, "installed"), "certificate");
-    if (!warn_of_dropped(json_arr(cert, "names"))) {
+    const json_t *names = json_arr(cert, "names");
+    if (json_array_size(names) == 0) {
         (void)fputs("tessera: no certificate is installed\n", stderr);
         return CLI_FAILED;
     }
-    rv = cli_confirm(yes);
-    if (rv != CLI_OK) {
-        return rv;
+    if (c->shown == NULL) {
+        (void)warn_of_dropped(c->cli, names);
     }
-    rv = cli_call(cli, "DELETE", path_installed, NULL, NULL);
+    change_add(c, "", NULL, json_incref(json_object_get(cert, "fingerprint")), "the certificate");
+    change_question(c, CHANGE_NEEDS_YES, "This removes the certificate for %s from all hosts.",
+                    cert_names_at(names, 0));
+    return CLI_OK;
+}
+
+static int remove_installed(struct change *c, json_t *record)
+{
+    (void)record;
+    return change_call(c, "DELETE", path_installed, NULL, NULL);
+}
+
+static int uninstall(struct cli *cli, bool yes)
+{
+    static const struct change_verb verb = {
+        .done = "removed", .select = select_installed, .act = remove_installed};
+    change_auto_t c = {.cli = cli, .verb = &verb, .yes = yes};
+    int rv = change_run(&c);
     return rv != CLI_OK ? rv : follow(cli, NULL);
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/change.h"
 #include "cli/cli.h"
 #include "cli/cluster/commands.h"
 #include "tessera/base/str.h"
@@ -53,7 +54,10 @@ static int ask_until_moved(struct cli *cli, const json_t *body)
     int64_t told = 0;
     for (;;) {
         json_auto_t *answer = NULL;
-        int rv = cli_call(cli, "POST", "/v1/admin-endpoint", body, &answer);
+        int rv = change_send(cli,
+                             &(struct change_request){"the admin endpoint", NULL, "moved", "POST",
+                                                      "/v1/admin-endpoint", body},
+                             &answer);
         int64_t running = rv == CLI_OK ? json_int(answer, "transfers", 0) : 0;
         if (running <= 0) {
             return rv;
@@ -104,5 +108,8 @@ int cmd_leader_transfer(struct cli *cli)
         return rv;
     }
     json_auto_t *body = cli->argc == 1 ? json_pack("{s:s}", "host", cli->argv[0]) : NULL;
-    return cli_call(cli, "POST", "/v1/leader/transfer", body, NULL);
+    return change_send(cli,
+                       &(struct change_request){"the lead", NULL, "transferred", "POST",
+                                                "/v1/leader/transfer", body},
+                       NULL);
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/change.h"
 #include "cli/cluster/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
@@ -65,26 +66,6 @@ static void print_plan(const json_t *plan)
     (void)fflush(stdout);
 }
 
-/* If only the network has failed, the other host is a survivor too. It would go on serving by its
- * old rights after a short stop of its service. */
-static bool confirmed(const json_t *plan)
-{
-    const char *host = json_str_or(plan, "host", "?");
-    char line[16] = "";
-    if (!isatty(STDIN_FILENO)) {
-        (void)fprintf(stderr,
-                      "tessera: make sure that host %s is off, or that its service stays stopped "
-                      "for a minute, and repeat with --yes\n",
-                      host);
-        return false;
-    }
-    (void)fprintf(stderr,
-                  "Is host %s switched off, or will its service stay stopped for a minute? Type "
-                  "yes to take over: ",
-                  host);
-    return fgets(line, sizeof(line), stdin) != NULL && strcmp(line, "yes\n") == 0;
-}
-
 /* The host restarts in place. Only a new generation that accepts changes proves the takeover. */
 static int await_generation(struct cli *cli, const char *before)
 {
@@ -102,16 +83,17 @@ static int await_generation(struct cli *cli, const char *before)
     return CLI_UNAVAILABLE;
 }
 
-static int ask(struct cli *cli, bool check, bool accept_loss, json_t **answer_out)
+static json_t *body_of(bool check, bool accept_loss)
 {
-    json_auto_t *body = json_pack("{s:b,s:b}", "check", check, "accept_loss", accept_loss);
-    return cli_call(cli, "POST", "/v1/takeover", body, answer_out);
+    return json_pack("{s:b,s:b}", "check", check, "accept_loss", accept_loss);
 }
 
 static int take_over(struct cli *cli, bool accept_loss)
 {
-    json_auto_t *answer = NULL;
-    int rv = ask(cli, false, accept_loss, &answer);
+    json_auto_t *body = body_of(false, accept_loss), *answer = NULL;
+    int rv = change_send(
+        cli, &(struct change_request){"the takeover", NULL, "begun", "POST", "/v1/takeover", body},
+        &answer);
     if (rv != CLI_OK) {
         return rv;
     }
@@ -134,34 +116,49 @@ static int take_over(struct cli *cli, bool accept_loss)
     return rv;
 }
 
-int two_hosts_takeover(struct cli *cli)
+/* If only the network has failed, the other host is a survivor too. It would go on serving by its
+ * old rights after a short stop of its service. */
+static int select_takeover(struct change *c)
 {
-    bool yes = cli_flag(cli, "--yes"), accept_loss = cli_flag(cli, "--accept-loss");
-    json_auto_t *plan = NULL;
-    if (cli->argc != 0) {
-        return CLI_USAGE;
-    }
-    int rv = cli_connect(cli);
+    const bool *accept_loss = c->arg;
+    json_auto_t *body = body_of(true, false), *plan = NULL;
+    int rv = outcome_call(c->cli, NULL, "POST", "/v1/takeover", body, &plan);
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = ask(cli, true, false, &plan);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    if (!cli->json) {
+    const char *host = json_str_or(plan, "host", "?");
+    bool in_step = json_bool(plan, "in_step", false);
+    if (!c->cli->json && c->shown == NULL) {
         print_plan(plan);
     }
-    if (!accept_loss && !json_bool(plan, "in_step", false)) {
+    if (!*accept_loss && !in_step) {
         (void)fprintf(stderr,
                       "tessera: host %s may have accepted changes alone since the last contact "
                       "(%s): start it, or give them up with --accept-loss\n",
-                      json_str_or(plan, "host", "?"), json_str_or(plan, "last_contact", "unknown"));
-        rv = CLI_REFUSED;
-    } else if (!yes && !confirmed(plan)) {
-        rv = CLI_REFUSED;
+                      host, json_str_or(plan, "last_contact", "unknown"));
+        return CLI_REFUSED;
     }
-    return rv == CLI_OK ? take_over(cli, accept_loss) : rv;
+    change_add(c, host, NULL, json_boolean(in_step), "the takeover from host %s", host);
+    change_question(
+        c, CHANGE_NEEDS_YES,
+        "Make sure that host %s is off, or that its service stays stopped for a minute.", host);
+    return CLI_OK;
+}
+
+int two_hosts_takeover(struct cli *cli)
+{
+    static const struct change_verb verb = {.done = "begun", .select = select_takeover};
+    bool accept_loss = cli_flag(cli, "--accept-loss");
+    change_auto_t c = {.cli = cli,
+                       .verb = &verb,
+                       .arg = &accept_loss,
+                       .yes = cli_flag(cli, "--yes"),
+                       .prompt = "Type yes to take over: "};
+    int rv = cli->argc == 0 ? cli_connect(cli) : CLI_USAGE;
+    if (rv != CLI_OK || (rv = change_agree(&c)) != CLI_OK) {
+        return rv == CLI_USAGE && c.question.size > 0 ? CLI_REFUSED : rv; /* --yes is missing */
+    }
+    return change_count(&c) > 0 ? take_over(cli, accept_loss) : CLI_REFUSED;
 }
 
 /* --- tessera doctor ------------------------------------------------------------------------- */

@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/change.h"
 #include "cli/disk/commands.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
@@ -17,24 +18,24 @@
 
 enum { SCAN_MS = 60 * 60 * 1000 }; /* the host lists all chunks of a disk that it takes */
 
-struct change {
+struct disk_change {
     struct cli *cli;
     char path[PATH_MAX];
     json_t *host; /* the host's last answer */
 };
 
-static const json_t *disk_of(const struct change *c)
+static const json_t *disk_of(const struct disk_change *c)
 {
     return disk_host_find(c->host, c->path);
 }
 
-static bool state_is(const struct change *c, const char *state)
+static bool state_is(const struct disk_change *c, const char *state)
 {
     return strcmp(json_str_or(disk_of(c), "state", ""), state) == 0;
 }
 
 /* A path that the host knows is not touched, because its disk may hang. */
-static int take_path(struct change *c, const char *word)
+static int take_path(struct disk_change *c, const char *word)
 {
     char real[PATH_MAX];
     (void)str_copy(c->path, sizeof(c->path), word);
@@ -51,9 +52,9 @@ static int take_path(struct change *c, const char *word)
     return CLI_OK;
 }
 
-static int begin(struct change *c, struct cli *cli)
+static int begin(struct disk_change *c, struct cli *cli)
 {
-    *c = (struct change){.cli = cli};
+    *c = (struct disk_change){.cli = cli};
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
@@ -71,7 +72,7 @@ static int begin(struct change *c, struct cli *cli)
 }
 
 /* @flag: the name of a member that is true, or NULL. */
-static int post(struct change *c, const char *route, const char *flag)
+static int post(struct disk_change *c, const char *route, const char *flag)
 {
     json_auto_t *body = json_pack("{s:s}", "path", c->path);
     if (flag != NULL) {
@@ -79,10 +80,12 @@ static int post(struct change *c, const char *route, const char *flag)
     }
     json_decref(c->host);
     c->host = NULL;
-    return cli_call(c->cli, "POST", route, body, &c->host);
+    return change_send(c->cli,
+                       &(struct change_request){"disk", c->path, "changed", "POST", route, body},
+                       &c->host);
 }
 
-static int end(struct change *c, int rv, const char *outcome)
+static int end(struct disk_change *c, int rv, const char *outcome)
 {
     if (rv == CLI_OK && c->cli->json) {
         print_json(c->host);
@@ -98,7 +101,7 @@ static int end(struct change *c, int rv, const char *outcome)
 
 /* Returns whether the directory, whose owner was that of @before, has been given away. A mistyped
  * path must not give other people's files to the service. */
-static bool give_to_service(const struct change *c, struct stat *before)
+static bool give_to_service(const struct disk_change *c, struct stat *before)
 {
     uid_t uid = (uid_t)json_int(c->host, "uid", 0);
     if (geteuid() != 0 || uid == 0 || stat(c->path, before) != 0 || before->st_uid == uid ||
@@ -114,7 +117,7 @@ static bool give_to_service(const struct change *c, struct stat *before)
 }
 
 /* A bare mount point is an empty directory, too. */
-static void warn_if_not_mounted(const struct change *c)
+static void warn_if_not_mounted(const struct disk_change *c)
 {
     struct stat disk, root;
     if (stat(c->path, &disk) == 0 && stat("/", &root) == 0 && disk.st_dev == root.st_dev) {
@@ -127,7 +130,7 @@ static void warn_if_not_mounted(const struct change *c)
 
 static int take_disk(struct cli *cli, const char *route, const char *flag)
 {
-    struct change c;
+    struct disk_change c;
     struct stat before;
     int rv = begin(&c, cli);
     if (rv != CLI_OK) {
@@ -170,7 +173,7 @@ int cmd_disk_adopt(struct cli *cli)
 
 /* --- drain, remove and refetch -------------------------------------------------------------- */
 
-static int await_drained(struct change *c)
+static int await_drained(struct disk_change *c)
 {
     int rv = CLI_OK;
     bool shown = isatty(STDOUT_FILENO) == 1 && !c->cli->quiet && !c->cli->json;
@@ -199,7 +202,7 @@ static int await_drained(struct change *c)
 
 int cmd_disk_drain(struct cli *cli)
 {
-    struct change c;
+    struct disk_change c;
     bool cancel = cli_flag(cli, "--cancel"), wait = !cli_flag(cli, "--no-wait") && !cancel;
     int rv = begin(&c, cli);
     if (rv == CLI_OK) {
@@ -216,7 +219,7 @@ int cmd_disk_drain(struct cli *cli)
 
 int cmd_disk_remove(struct cli *cli)
 {
-    struct change c;
+    struct disk_change c;
     bool accept = cli_flag(cli, "--accept-data-loss");
     int rv = begin(&c, cli);
     if (rv == CLI_OK) {
@@ -227,7 +230,7 @@ int cmd_disk_remove(struct cli *cli)
 
 int cmd_disk_refetch(struct cli *cli)
 {
-    struct change c;
+    struct disk_change c;
     int rv = begin(&c, cli);
     if (rv == CLI_OK) {
         rv = post(&c, DISKS "/refetch", NULL);

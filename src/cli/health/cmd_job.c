@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/change.h"
 #include "cli/health/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
@@ -168,7 +169,7 @@ int cmd_job_show(struct cli *cli)
     return rv;
 }
 
-static int change(struct cli *cli, const char *method, json_t *body)
+static int change(struct cli *cli, const char *done, const char *method, json_t *body)
 {
     if (cli->argc != 1) {
         json_decref(body);
@@ -177,7 +178,8 @@ static int change(struct cli *cli, const char *method, json_t *body)
     int rv = cli_connect(cli);
     char_auto_t *path = path_of(cli->argv[0]);
     if (rv == CLI_OK) {
-        rv = cli_call(cli, method, path, body, NULL);
+        rv = change_send_and_tell(
+            cli, &(struct change_request){"job", cli->argv[0], done, method, path, body});
     }
     json_decref(body);
     return rv;
@@ -185,15 +187,15 @@ static int change(struct cli *cli, const char *method, json_t *body)
 
 int cmd_job_cancel(struct cli *cli)
 {
-    return change(cli, "DELETE", NULL);
+    return change(cli, "canceled", "DELETE", NULL);
 }
 
 int cmd_job_pause(struct cli *cli)
 {
-    return change(cli, "PATCH", json_pack("{s:b}", "paused", 1));
+    return change(cli, "paused", "PATCH", json_pack("{s:b}", "paused", 1));
 }
 
 int cmd_job_resume(struct cli *cli)
 {
-    return change(cli, "PATCH", json_pack("{s:b}", "paused", 0));
+    return change(cli, "resumed", "PATCH", json_pack("{s:b}", "paused", 0));
 }

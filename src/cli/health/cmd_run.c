@@ -1,4 +1,5 @@
 /* tessera run forget */
+#include "cli/change.h"
 #include "cli/health/commands.h"
 #include "tessera/base/scoped.h"
 #include "tessera/client/run_report.h"
@@ -7,13 +8,14 @@
 int cmd_run_forget(struct cli *cli)
 {
     char path[300];
-    if (cli->argc != 1 || cli->argv[0][0] == '\0') {
+    if (cli->argc != 1) {
         return CLI_USAGE;
     }
     char_auto_t *id = connection_encode(cli->argv[0]);
     (void)snprintf(path, sizeof(path), "/v1/runs/%.255s", id);
     int rv = cli_connect(cli);
-    return rv == CLI_OK ? cli_call(cli, "DELETE", path, NULL, NULL) : rv;
+    const struct change_request request = {"run", cli->argv[0], "forgotten", "DELETE", path, NULL};
+    return rv == CLI_OK ? change_send_and_tell(cli, &request) : rv;
 }
 
 bool cli_take_interval(struct cli *cli, struct run_report *run)

@@ -149,6 +149,9 @@ void help_mistake(const struct cli_command *command, const struct syntax_mistake
     case SYNTAX_REPEATED:
         (void)fprintf(stderr, "%s %s may be given only once", lead, o->name);
         break;
+    case SYNTAX_EMPTY:
+        (void)fprintf(stderr, "%s an operand is empty. Is a variable not set?", lead);
+        break;
     case SYNTAX_ABSENT:
         (void)fprintf(stderr, "%s this command needs %s %s", lead, o->name, o->value);
         break;

@@ -3,11 +3,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/change.h"
 #include "cli/host/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/replica/commands.h"
-#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 
 void cmd_host_print_table(const json_t *hosts)
@@ -102,37 +103,87 @@ static void warn_of_choice(const json_t *status)
     }
 }
 
+struct removal {
+    bool force, lose;
+};
+
+/* The API takes a host's name or its id. *@host_out is borrowed, and stays NULL if the status has
+ * no such host. */
+static int find_host(const json_t *status, const char *word, json_t **host_out)
+{
+    json_t *host;
+    size_t i;
+    json_array_foreach(json_arr(status, "hosts"), i, host)
+    {
+        char id[24];
+        (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(host, "id", 0));
+        if (strcmp(json_str_or(host, "name", ""), word) != 0 && strcmp(id, word) != 0) {
+            continue;
+        }
+        if (*host_out != NULL) {
+            (void)fprintf(
+                stderr,
+                "tessera: %s is the name of one host and the ID of another. `tessera host "
+                "list` shows the other word for each\n",
+                word);
+            return CLI_REFUSED;
+        }
+        *host_out = host;
+    }
+    return CLI_OK;
+}
+
+/* A host that the status does not show is left to the leader, which knows why. */
+static int select_host(struct change *c)
+{
+    const struct removal *r = c->arg;
+    json_auto_t *status = NULL;
+    json_t *host = NULL;
+    (void)connection_try(&c->cli->conn, "GET", "/v1/status", NULL, &status);
+    int rv = find_host(status, c->cli->argv[0], &host);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    const char *name = json_str_or(host, "name", c->cli->argv[0]);
+    if (c->shown == NULL && !c->cli->quiet) {
+        if (!r->lose) {
+            warn_of_orphans(status, name);
+        }
+        warn_of_choice(status);
+    }
+    json_t *facts = json_pack("[O?,b]", json_object_get(host, "id"),
+                              strcmp(json_str_or(host, "state", ""), "up") == 0);
+    change_add(c, name, NULL, tsr_need(facts), "host %s", name);
+    change_question(c, CHANGE_ASKS_PERSON, "This removes host %s from the cluster permanently.%s",
+                    name, r->lose ? " Images and orphans that only this host has are lost." : "");
+    return CLI_OK;
+}
+
+static int remove_host(struct change *c, json_t *record)
+{
+    const struct removal *r = c->arg;
+    (void)record;
+    char_auto_t *path =
+        host_path(c->cli->argv[0], r->force && r->lose ? "?force=true&lose_images=true"
+                                   : r->force          ? "?force=true"
+                                   : r->lose           ? "?lose_images=true"
+                                                       : "");
+    int rv = change_call(c, "DELETE", path, NULL, NULL);
+    if (rv == CLI_OK) {
+        change_tell(c->cli, &c->subject);
+    }
+    return rv;
+}
+
 int cmd_host_remove(struct cli *cli)
 {
-    bool force = cli_flag(cli, "--force"), lose = cli_flag(cli, "--lose-images");
-    bool yes = cli_flag(cli, "--yes");
-    if (cli->argc != 1) {
-        return CLI_USAGE;
-    }
-    int rv = cli_connect(cli);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    json_auto_t *status = NULL;
-    if (!cli->quiet) {
-        (void)connection_try(&cli->conn, "GET", "/v1/status", NULL, &status);
-    }
-    if (!lose) {
-        warn_of_orphans(status, cli->argv[0]);
-    }
-    warn_of_choice(status);
-    rv = cli_confirm_loss(yes, lose ? "This removes the host from the cluster permanently. "
-                                      "Images and orphans that "
-                                      "only this host has are lost."
-                                    : "This removes the host from the cluster permanently.");
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    char_auto_t *path = host_path(cli->argv[0], force && lose ? "?force=true&lose_images=true"
-                                                : force       ? "?force=true"
-                                                : lose        ? "?lose_images=true"
-                                                              : "");
-    return cli_call(cli, "DELETE", path, NULL, NULL);
+    static const struct change_verb verb = {
+        .done = "removed", .select = select_host, .act = remove_host};
+    struct removal r = {.force = cli_flag(cli, "--force")};
+    r.lose = cli_flag(cli, "--lose-images");
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &r, .yes = cli_flag(cli, "--yes")};
+    int rv = cli->argc == 1 ? cli_connect(cli) : CLI_USAGE;
+    return rv == CLI_OK ? change_run(&c) : rv;
 }
 
 /* Sets @key of the host in the first argument to the second argument. */
@@ -151,7 +202,8 @@ static int host_change(struct cli *cli, const char *key)
         return CLI_REFUSED;
     }
     char_auto_t *path = host_path(cli->argv[0], "");
-    return cli_call(cli, "PATCH", path, body, NULL);
+    return change_send(
+        cli, &(struct change_request){"host", cli->argv[0], "changed", "PATCH", path, body}, NULL);
 }
 
 int cmd_host_role(struct cli *cli)

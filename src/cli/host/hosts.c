@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/change.h"
 #include "cli/replica/commands.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
@@ -21,7 +22,8 @@ int host_set_flag(struct cli *cli, const char *host, const char *flag, bool valu
 {
     char_auto_t *path = host_path(host, "");
     json_auto_t *body = json_pack("{s:b}", flag, value);
-    return cli_call(cli, "PATCH", path, body, NULL);
+    return change_send(cli, &(struct change_request){"host", host, "changed", "PATCH", path, body},
+                       NULL);
 }
 
 void hosts_print_names(const json_t *names, int64_t count)

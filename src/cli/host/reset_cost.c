@@ -65,7 +65,7 @@ struct reset_cost reset_cost_of(const json_t *status, const json_t *known, bool 
     }
     if (!json_bool(status, "ready", false)) {
         bool lonely = known != NULL && json_array_size(json_arr(known, "hosts")) == 0;
-        return (struct reset_cost){false, lonely ? alone : unknown};
+        return (struct reset_cost){votes, lonely ? alone : unknown};
     }
     if (!votes) {
         return (struct reset_cost){false, standby};

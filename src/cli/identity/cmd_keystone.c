@@ -3,8 +3,8 @@
  * file, and over the local socket as its service user. */
 #include <stdio.h>
 
+#include "cli/change.h"
 #include "cli/identity/commands.h"
-#include "cli/cli.h"
 
 static void print_lines(const json_t *lines)
 {
@@ -84,8 +84,10 @@ int cmd_keystone_register(struct cli *cli)
                     stderr);
     }
     if (rv == CLI_OK) {
-        rv = cli_call(cli, "POST", undo ? "/v1/keystone/unregister" : "/v1/keystone/register", body,
-                      &answer);
+        const char *path = undo ? "/v1/keystone/unregister" : "/v1/keystone/register";
+        rv = change_send(
+            cli, &(struct change_request){"the catalog", NULL, "changed", "POST", path, body},
+            &answer);
     }
     if (rv == CLI_OK) {
         print_registration(cli, answer, undo);

@@ -8,9 +8,9 @@
 #include "cli/identity/commands.h"
 #include "cli/identity/directory.h"
 #include "cli/login/secret.h"
-#include "cli/terminal/confirm.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 #include "tessera/client/settings.h"
 
 /* --- the user's own ------------------------------------------------------------------------- */
@@ -37,7 +37,8 @@ static int send_own(struct cli *cli, const char *id, const char *old, const char
     json_auto_t *body =
         json_pack("{s:{s:s,s:s}}", "user", "original_password", old, "password", password);
     cli->conn.sends_password = true;
-    int rv = cli_call(cli, "POST", path, body, NULL);
+    int rv = change_send(
+        cli, &(struct change_request){"your password", NULL, "changed", "POST", path, body}, NULL);
     if (rv == CLI_OK && cli->json) {
         json_auto_t *answer = json_pack("{s:s}", "user_id", id);
         print_json(answer);
@@ -72,37 +73,81 @@ static bool means_own(const struct cli *cli)
     if (cli->argc == 0 && strcmp(domain, "default") != 0) {
         return true;
     }
-    return !directory_has_role(cli, "admin") &&
+    return !directory_has_admin_role(cli) &&
            (cli->argc == 0 || strcmp(cli->argv[0], json_str_or(user, "name", "")) == 0 ||
             strcmp(cli->argv[0], json_str_or(user, "id", "")) == 0);
 }
 
 /* --- anybody's ------------------------------------------------------------------------------ */
 
-static int reset(struct directory *d, const char *password, bool generated, bool yes)
+struct reset {
+    struct directory *d;
+    const char *user, *password;
+    bool generated;
+};
+
+/* Without USER, the command means the user admin. Another administrator more likely means their
+ * own password. */
+static bool may_imply_admin(const struct directory *d)
 {
-    struct cli *cli = d->cli;
-    const char *user = cli->argc == 1 ? cli->argv[0] : "admin";
-    char id[DIRECTORY_ID], path[DIRECTORY_PATH];
-    int rv = directory_find(d, "user", user, id);
-    if (rv == CLI_OK && cli->argc == 0 && generated) {
-        rv = cli_confirm_loss(
-            yes,
-            "This replaces the password of user admin with a random one, and ends its logins.");
-    }
+    const json_t *user = json_obj(d->cli->conn.login, "user");
+    return d->cli->conn.socket != NULL ||
+           (str_ieq(json_str_or(user, "name", ""), "admin") &&
+            strcmp(json_str_or(json_obj(user, "domain"), "id", ""), d->domain) == 0);
+}
+
+static int select_user(struct change *c)
+{
+    const struct reset *r = c->arg;
+    char id[DIRECTORY_ID];
+    int rv = directory_find(r->d, "user", r->user, id);
     if (rv != CLI_OK) {
         return rv;
     }
-    json_auto_t *body = json_pack("{s:{s:s}}", "user", "password", password);
+    json_auto_t *record = tsr_need(json_string(id));
+    change_add(c, id, record, NULL, "the password of user %s", r->user);
+    if (c->cli->argc == 0 && r->generated) {
+        change_question(
+            c, CHANGE_ASKS_PERSON,
+            "This replaces the password of user admin with a random one, and ends its logins.");
+    }
+    return CLI_OK;
+}
+
+static int set_password(struct change *c, json_t *record)
+{
+    const struct reset *r = c->arg;
+    const char *id = json_string_value(record);
+    char path[DIRECTORY_PATH];
+    json_auto_t *body = json_pack("{s:{s:s}}", "user", "password", r->password);
     (void)snprintf(path, sizeof(path), "/identity/v3/users/%s", id);
-    rv = cli_call(cli, "PATCH", path, body, NULL);
-    if (rv == CLI_OK && cli->json) {
-        json_auto_t *answer = json_pack("{s:s,s:s}", "user_id", id, "password", password);
+    int rv = change_call(c, "PATCH", path, body, NULL);
+    if (rv == CLI_OK && c->cli->json) {
+        json_auto_t *answer = json_pack("{s:s,s:s}", "user_id", id, "password", r->password);
         print_json(answer);
-    } else if (rv == CLI_OK && generated) {
-        (void)printf("password of user %s: %s\n", user, password);
+    } else if (rv == CLI_OK && r->generated) {
+        (void)printf("password of user %s: %s\n", r->user, r->password);
+    } else if (rv == CLI_OK) {
+        change_tell(c->cli, &c->subject);
     }
     return rv;
+}
+
+static int reset(struct directory *d, const char *password, bool generated, bool yes)
+{
+    static const struct change_verb verb = {
+        .done = "changed", .select = select_user, .act = set_password};
+    struct cli *cli = d->cli;
+    if (cli->argc == 0 && !may_imply_admin(d)) {
+        (void)fputs(
+            "tessera: name the USER whose password you want to reset, or add --own to change "
+            "your own\n",
+            stderr);
+        return CLI_USAGE;
+    }
+    struct reset r = {d, cli->argc == 1 ? cli->argv[0] : "admin", password, generated};
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &r, .yes = yes};
+    return change_run(&c);
 }
 
 int cmd_password(struct cli *cli)
@@ -110,7 +155,7 @@ int cmd_password(struct cli *cli)
     struct directory d;
     const char *file = cli_option(cli, "--password-file"), *domain = cli_option(cli, "--domain");
     bool own = cli_flag(cli, "--own");
-    /* A script that captures the password would hide the question. */
+    /* A script that captures the password has nobody to answer. */
     bool yes = cli_flag(cli, "--yes") || isatty(STDOUT_FILENO) != 1;
     if (cli->argc > (own ? 0 : 1)) {
         return CLI_USAGE;

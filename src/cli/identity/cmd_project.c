@@ -6,6 +6,8 @@
 #include "cli/identity/directory.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 static void print_projects(struct directory *d, const json_t *projects)
@@ -215,40 +217,83 @@ int cmd_project_create(struct cli *cli)
     return rv;
 }
 
+struct deletion {
+    struct directory d;
+    bool keep_images;
+    json_t *project; /* borrowed from the selection */
+    int64_t images;  /* -1: it is unknown */
+};
+
 /* The Identity API deletes a project regardless of its images, which then have no owner. */
-static int check_empty(struct cli *cli, const char *id, const char *name)
+static int count_images(struct cli *cli, struct deletion *deletion, const char *id)
 {
     char path[DIRECTORY_PATH], count[COUNT_TEXT];
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/quotas/%s", id);
-    int rv = cli_call(cli, "GET", path, NULL, &answer);
-    int64_t images = json_int(json_obj(json_obj(answer, "quota"), "usage"), "images", -1);
-    if (images < 0) {
+    int status = connection_try_checked(&cli->conn, "GET", path, NULL, &answer);
+    deletion->images = json_int(json_obj(json_obj(answer, "quota"), "usage"), "images", -1);
+    if (deletion->keep_images || deletion->images == 0) {
+        return CLI_OK;
+    }
+    int rv = status == 200 ? CLI_REFUSED : outcome_tell_failure(cli, NULL, status, answer);
+    if (deletion->images < 0) {
         (void)fprintf(stderr,
                       "tessera: it is unknown whether project %s owns images; --keep-images skips "
                       "this check\n",
-                      name);
-    } else if (images > 0) {
+                      cli->argv[0]);
+    } else {
         (void)fprintf(stderr,
                       "tessera: project %s still owns %s: delete its images first, or add "
                       "--keep-images to leave them to the administrators\n",
-                      name, str_count(count, images, "image"));
+                      cli->argv[0], str_count(count, deletion->images, "image"));
     }
-    return rv == CLI_OK && images != 0 ? CLI_REFUSED : rv;
+    return rv;
+}
+
+static int select_project(struct change *c)
+{
+    struct deletion *deletion = c->arg;
+    json_auto_t *project = NULL;
+    int rv = directory_select(c, &deletion->d, "project", "delete", &project);
+    const char *id = json_str_or(project, "id", "");
+    if (rv != CLI_OK || (rv = count_images(c->cli, deletion, id)) != CLI_OK) {
+        return rv;
+    }
+    deletion->project = project;
+    change_add(c, id, project, tsr_need(json_pack("[O,I]", project, (json_int_t)deletion->images)),
+               "project %s", c->cli->argv[0]);
+    return CLI_OK;
+}
+
+static void ask_deletion(struct change *c)
+{
+    struct deletion *deletion = c->arg;
+    char count[COUNT_TEXT];
+    char_auto_t *project = directory_describe(&deletion->d, deletion->project);
+    change_question(c, CHANGE_NEEDS_YES,
+                    "This deletes project %s with its role assignments, and ends its logins and "
+                    "application credentials.",
+                    project);
+    if (deletion->images != 0) {
+        change_question(c, CHANGE_NEEDS_YES, "It leaves %s to the administrators.",
+                        deletion->images > 0 ? str_count(count, deletion->images, "image")
+                                             : "its images");
+    }
+}
+
+static int delete_project(struct change *c, json_t *project)
+{
+    return directory_delete(c, "project", project);
 }
 
 int cmd_project_delete(struct cli *cli)
 {
-    char id[DIRECTORY_ID];
-    struct directory d;
+    static const struct change_verb verb = {
+        .done = "deleted", .select = select_project, .show = ask_deletion, .act = delete_project};
+    struct deletion deletion = {0};
     const char *domain = cli_option(cli, "--domain");
-    bool yes = cli_flag(cli, "--yes"), keep_images = cli_flag(cli, "--keep-images");
-    int rv = cli->argc == 1 ? directory_open(&d, cli, domain) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = directory_find(&d, "project", cli->argv[0], id)) != CLI_OK) {
-        return rv;
-    }
-    if (!keep_images && (rv = check_empty(cli, id, cli->argv[0])) != CLI_OK) {
-        return rv;
-    }
-    return directory_delete(&d, "project", id, cli->argv[0], yes);
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &deletion, .yes = cli_flag(cli, "--yes")};
+    deletion.keep_images = cli_flag(cli, "--keep-images");
+    int rv = cli->argc == 1 ? directory_open(&deletion.d, cli, domain) : CLI_USAGE;
+    return rv == CLI_OK ? change_run(&c) : rv;
 }

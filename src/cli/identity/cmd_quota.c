@@ -3,8 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/cli.h"
+#include "cli/change.h"
 #include "cli/identity/commands.h"
+#include "cli/image/project.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -70,6 +71,18 @@ static char *path_of(const char *project)
     return path;
 }
 
+/* In the API, "default" stands for the limits of all projects. */
+static int check_unambiguous(const struct cli *cli, const char *word)
+{
+    if (strcmp(word, "default") != 0 || !project_is_found(cli, word)) {
+        return CLI_OK;
+    }
+    (void)fputs("tessera: default is also the name of a project. Give that project's ID. The "
+                "default limits are set with --default, and shown without a name\n",
+                stderr);
+    return CLI_REFUSED;
+}
+
 /* Whether the caller means the project of the login, and may not see the quotas of others. */
 static bool sees_only_own(struct cli *cli)
 {
@@ -96,6 +109,15 @@ static int show_one(struct cli *cli, const char *project)
     return rv;
 }
 
+/* The images of a deleted project still count under its id. */
+static int show_named(struct cli *cli, const char *word)
+{
+    char id[PROJECT_ID_TEXT];
+    int rv = project_has_form_of_id(word) ? project_resolve_former(cli, word, id)
+                                          : check_unambiguous(cli, word);
+    return rv == CLI_OK ? show_one(cli, word) : rv;
+}
+
 int cmd_quota_show(struct cli *cli)
 {
     json_auto_t *answer = NULL;
@@ -108,8 +130,11 @@ int cmd_quota_show(struct cli *cli)
     if (rv == CLI_OK && sees_only_own(cli)) {
         return show_one(cli, NULL);
     }
-    if (rv != CLI_OK || cli->argc == 1) {
-        return rv != CLI_OK ? rv : show_one(cli, cli->argv[0]);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (cli->argc == 1) {
+        return show_named(cli, cli->argv[0]);
     }
     rv = cli_call(cli, "GET", "/v1/quotas", NULL, &answer);
     if (rv == CLI_OK && cli->json) {
@@ -164,6 +189,25 @@ static bool take_limit(const char *word, json_t *out)
     return json_object_set_new(out, name, eq[1] != 0 ? json_integer(value) : json_null()) == 0;
 }
 
+/* The limits of a deleted project can still be removed. */
+static int find_project(struct cli *cli, const char *word, json_t *given,
+                        char id_out[PROJECT_ID_TEXT])
+{
+    const char *name;
+    json_t *value;
+    bool only_removes = true;
+    (void)str_copy(id_out, PROJECT_ID_TEXT, word);
+    if (!project_has_form_of_id(word)) {
+        return check_unambiguous(cli, word); /* the host looks a name up */
+    }
+    json_object_foreach(given, name, value)
+    {
+        only_removes = only_removes && json_is_null(value);
+    }
+    return only_removes ? project_resolve_former(cli, word, id_out)
+                        : project_resolve(cli, word, id_out);
+}
+
 int cmd_quota_set(struct cli *cli)
 {
     bool all = cli_flag(cli, "--default");
@@ -178,11 +222,14 @@ int cmd_quota_set(struct cli *cli)
             return CLI_USAGE;
         }
     }
-    const char *project = all ? "default" : cli->argv[0];
-    char_auto_t *path = path_of(project);
+    char project[PROJECT_ID_TEXT] = "default";
     int rv = cli_connect(cli);
-    if (rv == CLI_OK) {
-        rv = cli_call(cli, "PUT", path, body, NULL);
+    if (rv != CLI_OK ||
+        (!all && (rv = find_project(cli, cli->argv[0], given, project)) != CLI_OK)) {
+        return rv;
     }
+    char_auto_t *path = path_of(project);
+    rv = change_send(
+        cli, &(struct change_request){"the quota of", project, "set", "PUT", path, body}, NULL);
     return rv == CLI_OK ? show_one(cli, project) : rv;
 }

@@ -118,11 +118,13 @@ const struct cli_command cli_identity_commands[] = {
         .operands = "USER",
         .group = CLI_GROUP_ACCESS,
         .help = "Take a role on a project from a user",
-        .details = "This also deletes the user's application credentials for that project.",
+        .details = "This also deletes the user's application credentials for that project. "
+                   "The command asks before it takes the role from the last administrator.",
         .options =
             CLI_OPTIONS(CLI_REQUIRED("--project", "P", "The project's name or id"),
                         CLI_VALUE("--role", "R", "member (the default), reader, admin or service"),
-                        CLI_VALUE("--domain", "D", "Use this domain instead of Default")),
+                        CLI_VALUE("--domain", "D", "Use this domain instead of Default"),
+                        CLI_FLAG("--yes", "Do not ask")),
         .examples = CLI_EXAMPLES("tessera user revoke alice --project web"),
         .run = cmd_user_revoke,
     },
@@ -132,8 +134,9 @@ const struct cli_command cli_identity_commands[] = {
         .group = CLI_GROUP_ACCESS,
         .help = "Change your password, or reset a user's",
         .details = "Ordinary users are asked for their new password. Administrators give USER "
-                   "(admin by default) a random one, which is shown. On a host this needs no "
-                   "login, so it also helps when the password of admin is lost.",
+                   "a random one, which is shown. On a host this needs no login, so it also helps "
+                   "when the password of admin is lost. There, and for admin itself, USER is admin "
+                   "by default.",
         .options = CLI_OPTIONS(
             CLI_FLAG("--own", "Change your own password as an administrator"),
             CLI_VALUE("--password-file", "FILE", "Take the password from the first line of FILE"),

@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
@@ -88,7 +87,10 @@ int directory_create(struct directory *d, const char *kind, json_t *fields, json
     (void)json_set_str(fields, "domain_id", d->domain);
     json_auto_t *body = json_pack("{s:o}", kind, fields);
     (void)snprintf(path, sizeof(path), "/identity/v3/%ss", kind);
-    int rv = cli_call(d->cli, "POST", path, body, &answer);
+    int rv = change_send(
+        d->cli,
+        &(struct change_request){kind, json_str(fields, "name"), "created", "POST", path, body},
+        &answer);
     *out = json_incref(json_obj(answer, kind));
     if (rv == CLI_OK && json_str(*out, "id") == NULL) {
         (void)fprintf(stderr, "tessera: the service did not answer with the new %s\n", kind);
@@ -97,33 +99,57 @@ int directory_create(struct directory *d, const char *kind, json_t *fields, json
     return rv;
 }
 
-int directory_delete(struct directory *d, const char *kind, const char *id, const char *name,
-                     bool yes)
+int directory_read(struct directory *d, const char *kind, const char *id, json_t **out)
 {
     char path[DIRECTORY_PATH];
-    if (strcmp(json_str_or(json_obj(d->cli->conn.login, kind), "id", ""), id) == 0) {
-        (void)fprintf(stderr,
-                      "tessera: %s is the %s of your own login; use another login to delete it\n",
-                      name, kind);
-        return CLI_REFUSED;
-    }
-    if (!yes) {
-        (void)fprintf(stderr,
-                      "This deletes %s %s with its role assignments, and ends its logins.\n", kind,
-                      name);
-    }
+    json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/identity/v3/%ss/%s", kind, id);
-    int rv = cli_confirm(yes);
-    if (rv != CLI_OK || (rv = cli_call(d->cli, "DELETE", path, NULL, NULL)) != CLI_OK) {
+    int rv = cli_call(d->cli, "GET", path, NULL, &answer);
+    *out = json_incref(json_obj(answer, kind));
+    return rv;
+}
+
+int directory_select(struct change *c, struct directory *d, const char *kind, const char *verb,
+                     json_t **out)
+{
+    char id[DIRECTORY_ID];
+    const char *word = c->cli->argv[0];
+    int rv = directory_find(d, kind, word, id);
+    if (rv != CLI_OK) {
         return rv;
     }
-    if (d->cli->json) {
+    if (strcmp(json_str_or(json_obj(c->cli->conn.login, kind), "id", ""), id) == 0) {
+        (void)fprintf(stderr,
+                      "tessera: %s is the %s of your own login; use another login to %s it\n", word,
+                      kind, verb);
+        return CLI_REFUSED;
+    }
+    return directory_read(d, kind, id, out);
+}
+
+char *directory_describe(struct directory *d, const json_t *record)
+{
+    json_auto_t *domains = directory_domain_names(d);
+    const char *domain = json_str_or(record, "domain_id", "");
+    char *text = NULL;
+    int size = asprintf(&text, "%s (%s) of domain %s", json_str_or(record, "name", "-"),
+                        json_str_or(record, "id", ""), json_str_or(domains, domain, domain));
+    return tsr_need(size >= 0 ? text : NULL);
+}
+
+int directory_delete(struct change *c, const char *kind, const json_t *record)
+{
+    char path[DIRECTORY_PATH];
+    const char *id = json_str_or(record, "id", "");
+    (void)snprintf(path, sizeof(path), "/identity/v3/%ss/%s", kind, id);
+    int rv = change_call(c, "DELETE", path, NULL, NULL);
+    if (rv == CLI_OK && c->cli->json) {
         json_auto_t *answer = json_pack("{s:s,s:b}", "id", id, "deleted", true);
         print_json(answer);
-    } else if (!d->cli->quiet) {
-        (void)printf("Deleted %s %s.\n", kind, name);
+    } else if (rv == CLI_OK && !c->cli->quiet) {
+        (void)printf("Deleted %s.\n", c->subject.label);
     }
-    return CLI_OK;
+    return rv;
 }
 
 json_t *directory_domain_names(struct directory *d)
@@ -139,7 +165,7 @@ json_t *directory_domain_names(struct directory *d)
     return names;
 }
 
-bool directory_has_role(const struct cli *cli, const char *role)
+static bool has_role(const struct cli *cli, const char *role)
 {
     const json_t *roles = json_arr(cli->conn.login, "roles");
     bool found = cli->conn.login == NULL;
@@ -147,6 +173,29 @@ bool directory_has_role(const struct cli *cli, const char *role)
         found = found || str_ieq(json_str_or(json_array_get(roles, i), "name", ""), role);
     }
     return found;
+}
+
+/* A policy file can ask more of an administrator than the role, and only the hosts know that. A
+ * process has one login, so they are asked once. */
+bool directory_is_admin(const struct cli *cli)
+{
+    static bool asked, is_admin;
+    if (cli->conn.login == NULL || !has_role(cli, "admin")) {
+        return cli->conn.login == NULL;
+    }
+    if (!asked) {
+        struct connection conn = cli->conn;
+        json_auto_t *rights = NULL;
+        (void)connection_try(&conn, "GET", "/v1/rights", NULL, &rights);
+        is_admin = json_bool(rights, "admin", true);
+        asked = true;
+    }
+    return is_admin;
+}
+
+bool directory_has_admin_role(const struct cli *cli)
+{
+    return has_role(cli, "admin");
 }
 
 char *directory_password(const char *file)

@@ -7,10 +7,10 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "cli/change.h"
 #include "cli/image/salvage_report.h"
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
-#include "cli/terminal/confirm.h"
 #include "client/transfer/download.h"
 #include "tessera/client/user_file.h"
 
@@ -117,9 +117,9 @@ static int into_file(struct cli *cli, const json_t *image, struct extract *salva
 
 /* --- into a device or a pipe ---------------------------------------------------------------- */
 
-static int check_disk(int fd, const struct output *to, const json_t *image, bool yes)
+static int check_disk(struct cli *cli, int fd, const struct output *to, const json_t *image,
+                      bool yes)
 {
-    char text[USER_FILE_ROOM + 64];
     const char *format = json_str_or(image, "disk_format", "raw");
     off_t at = lseek(fd, 0, SEEK_CUR), end = lseek(fd, 0, SEEK_END);
     if (at < 0 || end < 0 || lseek(fd, at, SEEK_SET) != at) {
@@ -142,8 +142,10 @@ static int check_disk(int fd, const struct output *to, const json_t *image, bool
             "tessera: warning: the image is written as %s, and not converted to a raw disk\n",
             format);
     }
-    (void)snprintf(text, sizeof(text), "This overwrites the data on %s.", to->path);
-    return cli_confirm_loss(yes || to->standard, text);
+    change_auto_t c = {.cli = cli, .yes = yes || to->standard};
+    change_question(&c, CHANGE_ASKS_PERSON, "This overwrites the data on %s with image %s (%s).",
+                    to->path, json_str_or(image, "name", "-"), json_str_or(image, "id", ""));
+    return change_ask(&c);
 }
 
 static int into_stream(struct cli *cli, const json_t *image, struct extract *salvage,
@@ -155,7 +157,7 @@ static int into_stream(struct cli *cli, const json_t *image, struct extract *sal
         return CLI_FAILED;
     }
     bool disk = fstat(fd, &st) == 0 && S_ISBLK(st.st_mode);
-    int rv = disk ? check_disk(fd, to, image, yes) : CLI_OK;
+    int rv = disk ? check_disk(cli, fd, to, image, yes) : CLI_OK;
     if (isatty(fd) == 1) {
         (void)fputs("tessera: image data would garble the terminal. Use --file FILE, or redirect "
                     "the output\n",

@@ -11,6 +11,8 @@
 #include "cli/image/export_folder.h"
 #include "cli/image/images.h"
 #include "client/transfer/download.h"
+#include "client/transfer/pieces.h"
+#include "tessera/model/image_status.h"
 
 enum { PATH_ROOM = 4096 };
 
@@ -55,6 +57,35 @@ static int write_data(struct cli *cli, const char *dir, const json_t *image)
     return rv;
 }
 
+/* An image is still queued while it gets its data in pieces. */
+static bool has_upload(struct cli *cli, const json_t *image)
+{
+    json_auto_t *answer = NULL;
+    (void)pieces_list_uploads(&cli->conn, json_str_or(image, "owner", ""), &answer);
+    const json_t *uploads = json_arr(answer, "uploads");
+    for (size_t i = 0; i < json_array_size(uploads); i++) {
+        if (json_equal(json_object_get(json_array_get(uploads, i), "image"),
+                       json_object_get(image, "id"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Users delete an image after its export, so one whose data is still on its way has none. */
+static int check_settled(struct cli *cli, const json_t *image)
+{
+    if (image_status_in(image, IMAGE_COMPLETE) ||
+        (image_status_in(image, IMAGE_QUEUED) && !has_upload(cli, image))) {
+        return CLI_OK;
+    }
+    (void)fprintf(stderr,
+                  "tessera: image %s does not have all its data yet (it is %s), so nothing was "
+                  "exported. Try again when it is active\n",
+                  json_str_or(image, "id", ""), json_str_or(image, "status", "?"));
+    return CLI_REFUSED;
+}
+
 static int export_to(void *arg, const char *dir)
 {
     struct cli *cli = arg;
@@ -64,13 +95,21 @@ static int export_to(void *arg, const char *dir)
         return rv;
     }
     const char *id = json_str_or(image, "id", "");
-    if ((rv = read_members(cli, id, image)) != CLI_OK) {
+    if ((rv = check_settled(cli, image)) != CLI_OK ||
+        (rv = read_members(cli, id, image)) != CLI_OK) {
         return rv;
     }
     read_replicas(cli, id, image);
     bool has_data = json_is_integer(json_object_get(image, "size"));
     if (has_data && (rv = write_data(cli, dir, image)) != CLI_OK) {
         return rv;
+    }
+    if (!has_data) {
+        (void)fprintf(
+            stderr,
+            "tessera: warning: image %s is queued and has no data, so the export has only "
+            "its record\n",
+            id);
     }
     return export_folder_write_record(dir, image);
 }

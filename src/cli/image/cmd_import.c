@@ -1,6 +1,9 @@
 /* tessera image import: makes an image of what `tessera image export` wrote. The id of a deleted
  * image can never be used again. So the data is checked before it can become active, and an image
- * that has the exported id is never deleted: the next attempt continues with it. */
+ * that has the exported id is never deleted: the next attempt continues with it.
+ *
+ * An image with data may also be the original, which has been in use since the export. So an import
+ * marks its image until its last step, and changes one with data only if that has its mark. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,10 +18,13 @@
 #include "cli/image/images.h"
 #include "cli/image/project.h"
 #include "cli/image/send.h"
+#include "cli/outcome.h"
 #include "cli/terminal/table.h"
 #include "client/transfer/pieces.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
@@ -29,6 +35,9 @@
 
 #define GOES_ON "tessera: interrupted. Run the same command again to continue\n"
 #define STORED_BEFORE "tessera_stored_before"
+#define UNFINISHED "tessera_unfinished_import"
+
+enum { MARK_BYTES = 16 };
 
 /* Where the images are: the catalog says it, where there is a login. */
 static void image_url(const struct cli *cli, const char *id, const char *rest, char out[1400])
@@ -38,11 +47,8 @@ static void image_url(const struct cli *cli, const char *id, const char *rest, c
 
 static int refused(const struct cli *cli, int status, const json_t *answer)
 {
-    if (status >= 0) {
-        return cli_fail(status, answer);
-    }
-    (void)fprintf(stderr, "tessera: %s\n", connection_trouble(&cli->conn, status, answer));
-    return CLI_UNAVAILABLE;
+    static const struct outcome_subject step = {.label = "this step of the import", .done = "made"};
+    return outcome_tell_failure(cli, &step, status, answer);
 }
 
 /* Only the member itself or an administrator may answer an offer, so for a tenant it stays open. */
@@ -89,7 +95,8 @@ struct import_source {
     const json_t *record;
     const char *owner; /* NULL: as exported over the local socket, else the caller's project */
     bool new_id;
-    bool again; /* an earlier attempt has made the image */
+    bool again;                    /* an earlier attempt has made the image */
+    char mark[2 * MARK_BYTES + 1]; /* the value of UNFINISHED, which is a digest of the record */
 };
 
 static void give_up(struct cli *cli, const char *upload)
@@ -151,9 +158,10 @@ static bool is_still_checked(struct exported *files)
 
 /* In pieces, without the zeros. The next attempt continues that, unless it makes another image.
  * False: in one request, as the data is small, or the service takes no pieces. */
-static bool send_in_pieces(struct cli *cli, const char *id, const struct import_source *from,
+static bool send_in_pieces(struct cli *cli, const json_t *image, const struct import_source *from,
                            int *rv_out)
 {
+    const char *id = json_str_or(image, "id", "");
     struct file_range file = {
         .fd = from->files->fd, .size = FILE_RANGE_ALL, .was = from->files->was};
     struct pieces p = {.conn = &cli->conn,
@@ -167,14 +175,14 @@ static bool send_in_pieces(struct cli *cli, const char *id, const struct import_
         return false;
     }
     p.stall.undone = from->new_id;
-    enum pieces_found found = pieces_find(&p, from->record);
+    (void)str_copy(p.image, sizeof(p.image), id);
+    enum pieces_found found = pieces_find(&p, image);
     if (found == PIECES_NOT_TAKEN) {
         return false;
     }
     int rv = found == PIECES_NO_ANSWER ? CLI_UNAVAILABLE : CLI_OK;
-    if (rv == CLI_OK && (found == PIECES_NONE || strcmp(p.image, id) != 0)) {
+    if (rv == CLI_OK && found == PIECES_NONE) {
         give_up_other_data(cli, id, from);
-        (void)str_copy(p.image, sizeof(p.image), id);
         rv = cli_exit_code(pieces_begin(&p));
     }
     if (rv == CLI_OK && !is_still_checked(from->files)) {
@@ -197,13 +205,14 @@ static bool has_data_of(const json_t *image, const json_t *record)
            checksum_same(image, record);
 }
 
-static int send_data(struct cli *cli, const char *id, const struct import_source *from)
+static int send_data(struct cli *cli, const json_t *image, const struct import_source *from)
 {
+    const char *id = json_str_or(image, "id", "");
     char path[600], url[1400];
     json_auto_t *answer = NULL;
     image_url(cli, id, "/file", url);
     int rv = CLI_OK;
-    if (!send_in_pieces(cli, id, from, &rv)) {
+    if (!send_in_pieces(cli, image, from, &rv)) {
         give_up_other_data(cli, id, from);
         int sent = transfer_send_checked(&cli->conn, url, from->files->fd, from->files->path,
                                          &from->files->sum);
@@ -251,14 +260,11 @@ static int complete(struct cli *cli, const char *id, const json_t *record)
                             "the image could not be protected, or lacks a property");
 }
 
-/* Whether an import ended after it had sent the data of @image, and before its last steps. */
-static bool is_unfinished(const json_t *image, const json_t *record)
+/* Whether this import has sent the data of @image before, and ended before its last step. */
+static bool is_unfinished(const json_t *image, const struct import_source *from)
 {
-    bool off = image_status_in(record, IMAGE_DEACTIVATED);
-    return has_data_of(image, record) &&
-           ((off && image_status_in(image, IMAGE_ACTIVE)) ||
-            (json_bool(record, "protected", false) && !json_bool(image, "protected", false)) ||
-            (json_str(record, "") != NULL && json_str(image, "") == NULL));
+    return has_data_of(image, from->record) &&
+           strcmp(json_str_or(image, UNFINISHED, ""), from->mark) == 0;
 }
 
 /* An earlier attempt made @image, maybe from a damaged record. It becomes as @body says, and loses
@@ -364,7 +370,7 @@ static void leave(struct cli *cli, const char *id, const struct import_source *f
                       "tessera: image %s has no data yet. Run the same command again to continue, "
                       "or delete the image\n",
                       id);
-    } else if (is_unfinished(image, from->record)) {
+    } else if (is_unfinished(image, from)) {
         (void)fprintf(stderr,
                       "tessera: image %s has its data. Run the same command again to finish it\n",
                       id);
@@ -390,15 +396,26 @@ static void tell_deleted(struct cli *cli, int status, const char *id)
     }
 }
 
+/* A property may be protected, or one too many. Such an image is imported without the mark. */
+static int post_record(struct cli *cli, json_t *body, json_t **answer_out)
+{
+    static const char path[] = "/v2/images?stored_before=true";
+    int status = connection_try(&cli->conn, "POST", path, body, answer_out);
+    if ((status != 403 && status != 413) || json_object_del(body, UNFINISHED) != 0) {
+        return status;
+    }
+    json_decref(*answer_out);
+    return connection_try(&cli->conn, "POST", path, body, answer_out);
+}
+
 /* Makes the image, or takes the one that an earlier attempt left. */
-static int create(struct cli *cli, struct import_source *from, const json_t *body,
-                  json_t **image_out)
+static int create(struct cli *cli, struct import_source *from, json_t *body, json_t **image_out)
 {
     const json_t *record = from->record;
     const char *id = json_str(body, "id");
     json_auto_t *answer = NULL;
     int rv = CLI_OK;
-    int status = connection_try(&cli->conn, "POST", "/v2/images?stored_before=true", body, &answer);
+    int status = post_record(cli, body, &answer);
     json_t *image = status == 409 && id != NULL ? find_existing(cli, id) : NULL;
     if (status == 201) {
         image = json_incref(answer);
@@ -411,8 +428,14 @@ static int create(struct cli *cli, struct import_source *from, const json_t *bod
                       "import it with --new-id\n",
                       id);
         rv = CLI_REFUSED;
-    } else if (!is_unfinished(image, record)) {
+    } else if (!is_unfinished(image, from)) {
         rv = refused(cli, status, answer);
+        if (metadata_has_data(image)) {
+            (void)fprintf(stderr,
+                          "tessera: image %s has this data already, and stays as it is. For a "
+                          "second image with the exported record, add --new-id\n",
+                          id);
+        }
         tell_deleted(cli, status, id);
     }
     *image_out = image;
@@ -427,24 +450,26 @@ static bool was_not_inspected(const struct import_source *from)
            strcmp(json_str_or(from->record, "container_format", ""), "ovf") == 0;
 }
 
-/* A host removes that property when it activates the image, unless it is of such a release. */
-static void remove_stored_before(struct cli *cli, const char *id)
+static void remove_property(struct cli *cli, const char *id, const char *key)
 {
+    char warning[128];
     json_auto_t *image = try_image(cli, id);
-    if (json_str(image, STORED_BEFORE) != NULL) {
+    if (image == NULL || json_str(image, key) != NULL) {
         json_t *changes = json_array();
-        image_patch_add(changes, "remove", STORED_BEFORE, NULL);
-        (void)image_patch_send(cli, id, changes,
-                               "warning: the image keeps the property " STORED_BEFORE);
+        image_patch_add(changes, "remove", key, NULL);
+        (void)snprintf(warning, sizeof(warning), "warning: the image may keep the property %s",
+                       key);
+        (void)image_patch_send(cli, id, changes, warning);
     }
 }
 
 /* Gives the image all that it needs before it can be used. */
-static int fill(struct cli *cli, const char *id, const struct import_source *from)
+static int fill(struct cli *cli, const json_t *image, const struct import_source *from)
 {
+    const char *id = json_str_or(image, "id", "");
     set_replicas(cli, id, from->record);
     int rv = add_members(cli, id, json_arr(from->record, "members"));
-    return rv == CLI_OK && from->files->fd >= 0 ? send_data(cli, id, from) : rv;
+    return rv == CLI_OK && from->files->fd >= 0 ? send_data(cli, image, from) : rv;
 }
 
 /* With a login, the image goes to the login's project. That is right for a move to another cloud,
@@ -462,18 +487,55 @@ static void tell_new_owner(const struct cli *cli, const struct import_source *fr
     char_auto_t *new_owner = print_safe(is_own ? json_str_or(own, "name", now) : now);
     (void)fprintf(stderr, "tessera: the image belonged to project %s, and now belongs to %s%s\n",
                   old_owner, now[0] != '\0' ? "project " : "no project", new_owner);
-    if (directory_has_role(cli, "admin") && project_has_form_of_id(before)) {
+    if (directory_is_admin(cli) && project_has_form_of_id(before)) {
         (void)fprintf(stderr, "tessera: to give it back, run `tessera image set %s --owner %s`\n",
                       json_str_or(image, "id", ""), before);
     }
 }
 
-static int import_image(struct cli *cli, struct import_source *from)
+/* Whether the host says that the caller may not give an image this @visibility. */
+static bool is_too_open(struct cli *cli, const char *visibility)
 {
-    json_auto_t *body = metadata_settable(from->record), *image = NULL;
+    const char *right = strcmp(visibility, "public") == 0      ? "publicize_image"
+                        : strcmp(visibility, "community") == 0 ? "communitize_image"
+                                                               : NULL;
+    json_auto_t *answer = NULL;
+    return right != NULL && connection_try(&cli->conn, "GET", "/v1/rights", NULL, &answer) == 200 &&
+           !images_rights_include(json_arr(answer, "rights"), right);
+}
+
+static void tell_new_visibility(const json_t *record, const json_t *body)
+{
+    const char *before = json_str_or(record, "visibility", "");
+    if (strcmp(before, json_str_or(body, "visibility", "")) != 0) {
+        (void)fprintf(stderr,
+                      "tessera: the image was %s, and is now private, because you may not make %s "
+                      "images\n",
+                      before, before);
+    }
+}
+
+static void make_mark(struct import_source *from)
+{
+    uint8_t sum[DIGEST_MAX];
+    char_auto_t *text = tsr_need(json_dumps(from->record, JSON_COMPACT | JSON_SORT_KEYS));
+    digest_of(DIGEST_SHA256, text, strlen(text), sum);
+    hex_encode(sum, MARK_BYTES, from->mark);
+}
+
+/* The fields of the new image. A new reference. */
+static json_t *describe(struct cli *cli, const struct import_source *from)
+{
+    json_t *body = metadata_settable(from->record);
     (void)json_object_del(body, ""); /* complete */
+    (void)json_object_del(body, UNFINISHED);
     if (from->new_id) {
-        (void)json_object_del(body, "id");
+        (void)json_object_del(body, "id"); /* no later attempt continues with that image */
+    } else {
+        (void)json_set_str(body, UNFINISHED, from->mark);
+    }
+    if (is_too_open(cli, json_str_or(body, "visibility", ""))) {
+        (void)json_set_str(body, "visibility", "private");
     }
     if (from->owner != NULL) {
         (void)json_set_str(body, "owner", from->owner);
@@ -483,15 +545,22 @@ static int import_image(struct cli *cli, struct import_source *from)
     if (was_not_inspected(from)) {
         (void)json_set_str(body, STORED_BEFORE, "true");
     }
+    return body;
+}
+
+static int import_image(struct cli *cli, struct import_source *from)
+{
+    make_mark(from);
+    json_auto_t *body = describe(cli, from), *image = NULL;
     interrupt_catch(); /* before there is an image to delete */
     int rv = create(cli, from, body, &image);
     if (rv != CLI_OK) {
         return rv;
     }
     const char *id = json_str_or(image, "id", "");
-    rv = metadata_has_data(image) ? CLI_OK : fill(cli, id, from);
+    rv = metadata_has_data(image) ? CLI_OK : fill(cli, image, from);
     if (rv == CLI_OK && was_not_inspected(from)) {
-        remove_stored_before(cli, id);
+        remove_property(cli, id, STORED_BEFORE); /* the hosts do that only when they activate it */
     }
     if (rv == CLI_OK) {
         rv = deactivate(cli, id, from->record);
@@ -504,7 +573,15 @@ static int import_image(struct cli *cli, struct import_source *from)
         (void)printf("%s\n", id);
     }
     tell_new_owner(cli, from, image);
+    tell_new_visibility(from->record, body);
+    if (from->files->fd < 0) {
+        (void)fputs("tessera: warning: the export has no data, so the image is only queued\n",
+                    stderr);
+    }
     rv = complete(cli, id, from->record);
+    if (rv == CLI_OK && json_str(body, UNFINISHED) != NULL) {
+        remove_property(cli, id, UNFINISHED);
+    }
     if (cli->json) {
         (void)images_report(cli, id, "was imported");
     }

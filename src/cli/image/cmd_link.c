@@ -1,6 +1,7 @@
 /* tessera image link | links | unlink: URLs for tools that cannot log in. */
 #include <string.h>
 
+#include "cli/change.h"
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
 #include "tessera/base/assert.h"
@@ -63,7 +64,10 @@ int cmd_image_link(struct cli *cli)
     json_auto_t *body =
         json_pack("{s:I,s:s*}", "seconds", (json_int_t)(ms / 1000), "file_name", file_name);
     int rv = cli->argc == 1 && body != NULL ? find_links(cli, path) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = cli_call(cli, "POST", path, body, &link)) != CLI_OK) {
+    if (rv != CLI_OK || (rv = change_send(cli,
+                                          &(struct change_request){"a link to image", cli->image_id,
+                                                                   "made", "POST", path, body},
+                                          &link)) != CLI_OK) {
         return rv;
     }
     print_link(cli, link, ms / 1000);
@@ -115,33 +119,60 @@ static int keep_named(json_t *links, const char *word)
     return CLI_REFUSED;
 }
 
-int cmd_image_unlink(struct cli *cli)
+struct unlinking {
+    char path[LINK_PATH];
+    bool all;
+};
+
+static int select_links(struct change *c)
 {
-    char path[LINK_PATH], one[2 * LINK_PATH], count[COUNT_TEXT];
-    bool all = cli_flag(cli, "--all");
+    const struct unlinking *u = c->arg;
     json_auto_t *links = json_array();
-    int rv = cli->argc == (all ? 1 : 2) ? find_links(cli, path) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = images_read_pages(cli, path, "links", links)) != CLI_OK) {
+    int rv = images_read_pages(c->cli, u->path, "links", links);
+    if (rv != CLI_OK) {
         return rv;
     }
-    if (cli->conn.stale) { /* the list may lack links that work on other hosts */
+    if (c->cli->conn.stale) { /* the list may lack links that work on other hosts */
         (void)fputs("tessera: nothing was revoked, because this host has no quorum\n", stderr);
         return CLI_UNAVAILABLE;
     }
-    if (!all && (rv = keep_named(links, cli->argv[1])) != CLI_OK) {
+    if (!u->all && (rv = keep_named(links, c->cli->argv[1])) != CLI_OK) {
         return rv;
     }
     for (size_t i = 0; i < json_array_size(links); i++) {
-        (void)snprintf(one, sizeof(one), "%s/%.64s", path,
-                       json_str_or(json_array_get(links, i), "id", ""));
-        if ((rv = cli_call(cli, "DELETE", one, NULL, NULL)) != CLI_OK) {
-            return rv;
-        }
-    }
-    if (cli->json) {
-        print_json(links);
-    } else {
-        (void)printf("Revoked %s.\n", str_count(count, (int64_t)json_array_size(links), "link"));
+        const char *id = json_str_or(json_array_get(links, i), "id", "");
+        change_add(c, id, json_array_get(links, i), NULL, "link %s", id);
     }
     return CLI_OK;
+}
+
+static int revoke_link(struct change *c, json_t *link)
+{
+    const struct unlinking *u = c->arg;
+    char path[2 * LINK_PATH];
+    (void)snprintf(path, sizeof(path), "%s/%.64s", u->path, json_str_or(link, "id", ""));
+    return change_call(c, "DELETE", path, NULL, NULL);
+}
+
+static void print_revoked(struct change *c)
+{
+    char count[COUNT_TEXT];
+    if (c->cli->json) {
+        print_json(c->done);
+    } else {
+        (void)printf("Revoked %s.\n", str_count(count, (int64_t)json_array_size(c->done), "link"));
+    }
+}
+
+int cmd_image_unlink(struct cli *cli)
+{
+    static const struct change_verb verb = {.done = "revoked",
+                                            .several = true,
+                                            .select = select_links,
+                                            .act = revoke_link,
+                                            .finish = print_revoked};
+    struct unlinking u = {.all = cli_flag(cli, "--all")};
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &u};
+    int rv = cli->argc == (u.all ? 1 : 2) ? find_links(cli, u.path) : CLI_USAGE;
+    return rv == CLI_OK ? change_run(&c) : rv;
 }

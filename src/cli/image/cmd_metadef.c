@@ -7,20 +7,20 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/change.h"
 #include "cli/image/commands.h"
-#include "cli/terminal/confirm.h"
-#include "tessera/base/scoped.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/client/namespace.h"
 #include "tessera/client/user_file.h"
-#include "tessera/sys/fs.h"
-
-#define NAMESPACES "/v2/metadefs/namespaces"
 
 enum { FILE_MAX = 1 << 20, PATH_MAX_BYTES = 4096 };
 
 struct load {
-    struct cli *cli;
+    struct site_link link;
+    json_t *files; /* path -> its namespace */
     bool replace;
+    int hopeless; /* the exit code of a failure after which the next file would fare no better */
     unsigned loaded, there, failed;
 };
 
@@ -30,59 +30,19 @@ static void tell(struct load *l, const char *path, const char *text)
     l->failed++;
 }
 
-/* The namespace in the file, or NULL after a message. */
-static json_t *read_namespace(struct load *l, const char *path)
+/* --- the files ------------------------------------------------------------------------------ */
+
+static void read_file(struct load *l, const char *path)
 {
     struct err err = {0};
-    json_t *space = user_file_json(path, FILE_MAX, &err);
+    json_auto_t *space = user_file_json(path, FILE_MAX, &err);
     if (space == NULL) {
         tell(l, path, err.msg);
     } else if (json_str(space, "namespace") == NULL) {
         tell(l, path, "there is no \"namespace\" in it, as a file of metadata definitions has");
-        json_decref(space);
-        space = NULL;
+    } else if (json_object_set_nocheck(l->files, path, space) != 0) {
+        tsr_out_of_memory();
     }
-    return space;
-}
-
-/* A protected one must lose its protection first. */
-static int remove_old(struct load *l, const char *name)
-{
-    char_auto_t *word = connection_encode(name);
-    char path[PATH_MAX_BYTES];
-    json_auto_t *open = json_pack("{s:s, s:b}", "namespace", name, "protected", 0);
-    (void)snprintf(path, sizeof(path), NAMESPACES "/%s", word);
-    int rv = cli_call(l->cli, "PUT", path, open, NULL);
-    return rv == CLI_OK ? cli_call(l->cli, "DELETE", path, NULL, NULL) : rv;
-}
-
-static int load_file(struct load *l, const char *path)
-{
-    json_auto_t *space = read_namespace(l, path), *answer = NULL;
-    if (space == NULL) {
-        return CLI_OK; /* the others may be good */
-    }
-    const char *name = json_str(space, "namespace");
-    int status = connection_try(&l->cli->conn, "POST", NAMESPACES, space, &answer), rv = CLI_OK;
-    if (status == 409 && l->replace && (rv = remove_old(l, name)) == CLI_OK) {
-        json_decref(answer);
-        answer = NULL;
-        status = connection_try(&l->cli->conn, "POST", NAMESPACES, space, &answer);
-    }
-    if (rv != CLI_OK) {
-        l->failed++;
-    } else if (status == 201) {
-        l->loaded++;
-    } else if (status == 409) {
-        l->there++;
-    } else {
-        tell(l, path, connection_trouble(&l->cli->conn, status, answer));
-        /* Without rights or without a service the next file fares no better. */
-        rv = status < 0 || status == 503      ? CLI_UNAVAILABLE
-             : status == 401 || status == 403 ? CLI_REFUSED
-                                              : CLI_OK;
-    }
-    return rv;
 }
 
 static int is_json(const struct dirent *entry)
@@ -91,53 +51,143 @@ static int is_json(const struct dirent *entry)
     return entry->d_name[0] != '.' && size > 5 && strcmp(entry->d_name + size - 5, ".json") == 0;
 }
 
-static int load_directory(struct load *l, const char *directory)
+static void read_directory(struct load *l, const char *directory)
 {
     struct dirent **entries = NULL;
-    int count = scandir(directory, &entries, is_json, alphasort), rv = CLI_OK;
+    int count = scandir(directory, &entries, is_json, alphasort);
     if (count <= 0) {
         tell(l, directory, count < 0 ? "the directory cannot be read" : "there is no .json file");
     }
     for (int n = 0; n < count; n++) {
         char path[PATH_MAX_BYTES];
         (void)snprintf(path, sizeof(path), "%s/%s", directory, entries[n]->d_name);
-        if (rv == CLI_OK) {
-            rv = load_file(l, path);
-        }
+        read_file(l, path);
         free(entries[n]);
     }
     free(entries);
-    return rv;
 }
 
-int cmd_metadef_load(struct cli *cli)
+/* --- the change ----------------------------------------------------------------------------- */
+
+/* A new reference, or NULL if no namespace of that name can be read. */
+static json_t *read_present(struct load *l, const char *name)
 {
-    struct load l = {.cli = cli, .replace = cli_flag(cli, "--replace")};
-    struct stat st;
-    bool yes = cli_flag(cli, "--yes");
-    if (cli->argc != 1) {
-        return CLI_USAGE;
+    json_auto_t *present = NULL;
+    int status = namespace_call(&l->link, "GET", name, NULL, &present, NULL);
+    return status == 200 ? json_incref(present) : NULL;
+}
+
+static int select_files(struct change *c)
+{
+    struct load *l = c->arg;
+    const char *path;
+    json_t *space;
+    json_object_foreach(l->files, path, space)
+    {
+        const char *name = json_str(space, "namespace");
+        json_t *present = l->replace && change_has_person(c) ? read_present(l, name) : NULL;
+        json_auto_t *record =
+            json_pack("{s:o,s:O}", "path", json_string_nocheck(path), "space", space);
+        if (present != NULL) {
+            change_question(c, CHANGE_ASKS_PERSON,
+                            "The namespace %s is replaced, with all changes that were made to it "
+                            "here.",
+                            name);
+        }
+        change_add(c, path, tsr_need(record), present, "namespace %s", name);
     }
-    int rv = cli_connect_image(cli);
-    if (rv == CLI_OK && l.replace) {
-        rv = cli_confirm_loss(yes,
-                              "Definitions of the same name are replaced, with all changes that "
-                              "were made to them here.");
+    return CLI_OK;
+}
+
+static int fail(struct change *c, const char *path, int status, const struct err *err)
+{
+    struct load *l = c->arg;
+    json_auto_t *answer = json_pack("{s:{s:s?}}", "error", "message", err->msg);
+    if (status < 0) {
+        (void)outcome_tell_failure(c->cli, &c->subject, status, answer);
+        l->failed++;
+    } else {
+        tell(l, path, err->msg);
     }
-    if (rv != CLI_OK) {
-        return rv;
+    if (status < 0 || status == 503) {
+        l->hopeless = CLI_UNAVAILABLE;
+    } else if (status == 401 || status == 403) {
+        l->hopeless = CLI_REFUSED;
     }
-    bool directory = stat(cli->argv[0], &st) == 0 && S_ISDIR(st.st_mode);
-    rv = directory ? load_directory(&l, cli->argv[0]) : load_file(&l, cli->argv[0]);
-    if (cli->json) {
-        json_auto_t *sum = json_pack("{s:i, s:i, s:i}", "loaded", (int)l.loaded, "already_there",
-                                     (int)l.there, "failed", (int)l.failed);
+    return CLI_FAILED;
+}
+
+static int load_file(struct change *c, json_t *record)
+{
+    struct load *l = c->arg;
+    const json_t *space = json_obj(record, "space");
+    struct err err = {0};
+    if (l->hopeless != CLI_OK) {
+        return l->hopeless;
+    }
+    int status = site_call(&l->link, "POST", NAMESPACE_PATH, space, NULL, &err);
+    /* A file that has one name twice gets 409 too. */
+    json_auto_t *present = status == 409 ? read_present(l, json_str(space, "namespace")) : NULL;
+    if (present != NULL && !l->replace) {
+        l->there++;
+        return CLI_OK;
+    }
+    if (present != NULL) {
+        status = namespace_replace(&l->link, present, space, &err);
+    }
+    if (status != 201) {
+        return fail(c, json_str(record, "path"), status, &err);
+    }
+    l->loaded++;
+    if (present != NULL) {
+        change_tell(c->cli,
+                    &(struct outcome_subject){.label = c->subject.label, .done = "replaced"});
+    }
+    return CLI_OK;
+}
+
+static void print_sum(struct change *c)
+{
+    const struct load *l = c->arg;
+    if (c->cli->json) {
+        json_auto_t *sum = json_pack("{s:i, s:i, s:i}", "loaded", (int)l->loaded, "already_there",
+                                     (int)l->there, "failed", (int)l->failed);
         print_json(sum);
     } else {
         char loaded[COUNT_TEXT];
         (void)printf("%s loaded, %u %s there already, %u failed\n",
-                     str_count(loaded, l.loaded, "namespace"), l.there,
-                     l.there == 1 ? "was" : "were", l.failed);
+                     str_count(loaded, l->loaded, "namespace"), l->there,
+                     l->there == 1 ? "was" : "were", l->failed);
     }
-    return rv != CLI_OK ? rv : l.failed > 0 ? CLI_FAILED : CLI_OK;
+}
+
+int cmd_metadef_load(struct cli *cli)
+{
+    static const struct change_verb verb = {.done = "loaded",
+                                            .several = true,
+                                            .select = select_files,
+                                            .act = load_file,
+                                            .finish = print_sum};
+    json_auto_t *files = tsr_need(json_object());
+    struct site site;
+    struct load l = {.link = {.site = &site, .retry = RETRY_ELECTION},
+                     .files = files,
+                     .replace = cli_flag(cli, "--replace")};
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &l, .yes = cli_flag(cli, "--yes")};
+    struct stat st;
+    int rv = cli->argc == 1 ? cli_connect_image(cli) : CLI_USAGE;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    connection_site(&site, &cli->conn);
+    if (stat(cli->argv[0], &st) == 0 && S_ISDIR(st.st_mode)) {
+        read_directory(&l, cli->argv[0]);
+    } else {
+        read_file(&l, cli->argv[0]);
+    }
+    rv = change_run(&c);
+    if (l.hopeless != CLI_OK) {
+        return l.hopeless;
+    }
+    return rv == CLI_OK && l.failed > 0 ? CLI_FAILED : rv;
 }

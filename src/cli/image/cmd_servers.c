@@ -25,6 +25,17 @@ static void print_servers(struct cli *cli, const json_t *servers)
     table_print(t);
 }
 
+static int read_image(struct cli *cli, const char *word, json_t **image_out)
+{
+    if (!uuid_valid(word) || !deleted_is_kept(cli, word)) {
+        return images_read(cli, word, image_out);
+    }
+    json_auto_t *entries = json_array();
+    int rv = deleted_read_all(cli, entries);
+    *image_out = rv == CLI_OK ? json_incref(deleted_find(cli, entries, word)) : NULL;
+    return rv == CLI_OK && *image_out == NULL ? CLI_REFUSED : rv;
+}
+
 int cmd_image_servers(struct cli *cli)
 {
     json_auto_t *image = NULL;
@@ -33,9 +44,7 @@ int cmd_image_servers(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    const char *word = cli->argv[0];
-    rv = uuid_valid(word) && deleted_is_kept(cli, word) ? deleted_read(cli, word, &image)
-                                                        : images_read(cli, word, &image);
+    rv = read_image(cli, cli->argv[0], &image);
     if (rv != CLI_OK || (rv = in_use_require(cli, &use)) != CLI_OK ||
         (rv = in_use_require_for(&use, image, stderr)) != CLI_OK) {
         return rv;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/image/commands.h"
+#include "cli/image/image_change.h"
 #include "cli/image/images.h"
 #include "cli/image/project.h"
 #include "tessera/base/scoped.h"
@@ -44,7 +45,8 @@ static int check_shareable(const json_t *image, const char *project)
     } else if (strcmp(visibility, "shared") != 0) {
         (void)fprintf(
             stderr,
-            "tessera: a %s image cannot be shared. First run `tessera image set --shared %s`\n",
+            "tessera: a %s image cannot be shared. First run `tessera image set --shared %s`, "
+            "which also lets its former members in again\n",
             visibility, json_str_or(image, "id", ""));
     } else {
         return CLI_OK;
@@ -52,14 +54,19 @@ static int check_shareable(const json_t *image, const char *project)
     return CLI_REFUSED;
 }
 
-static int share(struct cli *cli, const json_t *image, const char *project)
+static int share(struct change *c, json_t *image)
 {
-    char text[MEMBER_PATH];
+    struct cli *cli = c->cli;
+    char project[PROJECT_ID_TEXT], text[MEMBER_PATH];
     const char *id = json_str_or(image, "id", "");
+    int rv = project_resolve_member(cli, cli->argv[1], project);
+    if (rv != CLI_OK || (rv = check_shareable(image, project)) != CLI_OK) {
+        return rv;
+    }
     json_auto_t *member = find_member(cli, id, project),
                 *body = json_pack("{s:s}", "member", project);
     (void)snprintf(text, sizeof(text), "/v2/images/%.64s/members", id);
-    int rv = member == NULL ? cli_call(cli, "POST", text, body, &member) : CLI_OK;
+    rv = member == NULL ? change_call(c, "POST", text, body, &member) : CLI_OK;
     if (rv == CLI_OK && cli->json) {
         print_json(member);
     } else if (rv == CLI_OK) {
@@ -74,52 +81,41 @@ static int share(struct cli *cli, const json_t *image, const char *project)
 
 int cmd_image_share(struct cli *cli)
 {
-    char project[PROJECT_ID_TEXT];
-    json_auto_t *image = NULL;
     int rv = cli->argc == 2 ? cli_connect_image(cli) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK ||
-        (rv = project_resolve_member(cli, cli->argv[1], project)) != CLI_OK ||
-        (rv = check_shareable(image, project)) != CLI_OK) {
-        return rv;
-    }
-    return share(cli, image, project);
+    return rv == CLI_OK ? image_change_one(cli, "shared", share, NULL) : rv;
 }
 
-/* The API says that the project is no member of an image with another visibility, although the
- * membership is only suspended. */
-static int check_members_apply(struct cli *cli)
+static int unshare_from(struct change *c, json_t *image)
 {
-    json_auto_t *image = NULL;
-    int rv = images_read(cli, cli->image_id, &image);
+    struct cli *cli = c->cli;
+    char project[PROJECT_ID_TEXT], text[MEMBER_PATH];
+    const char *id = json_str_or(image, "id", "");
     const char *visibility = json_str_or(image, "visibility", "");
-    if (rv == CLI_OK && strcmp(visibility, "shared") != 0) {
+    /* The API would say that the project is no member, although that is only suspended. */
+    if (strcmp(visibility, "shared") != 0) {
         (void)fprintf(stderr,
                       "tessera: members cannot be removed while the image is %s. It keeps them, "
                       "and they have access whenever its visibility is shared again\n",
                       visibility);
-        rv = CLI_REFUSED;
+        return CLI_REFUSED;
     }
-    return rv;
+    /* A member may be a deleted project, or any text that another client has sent. */
+    json_auto_t *member = find_member(cli, id, cli->argv[1]);
+    (void)str_copy(project, sizeof(project), json_str_or(member, "member_id", ""));
+    int rv = member == NULL ? project_resolve_former(cli, cli->argv[1], project) : CLI_OK;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    member_path(id, project, text);
+    rv = change_call(c, "DELETE", text, NULL, NULL);
+    (void)snprintf(text, sizeof(text), "is no longer shared with project %s", project);
+    return rv == CLI_OK ? images_report(cli, id, text) : rv;
 }
 
 int cmd_image_unshare(struct cli *cli)
 {
-    char project[PROJECT_ID_TEXT], text[MEMBER_PATH];
     int rv = cli->argc == 2 ? cli_connect_image(cli) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = cli_take_image(cli)) != CLI_OK ||
-        (rv = check_members_apply(cli)) != CLI_OK) {
-        return rv;
-    }
-    /* A member may be a deleted project, or any text that another client has sent. */
-    json_auto_t *member = find_member(cli, cli->image_id, cli->argv[1]);
-    (void)str_copy(project, sizeof(project), json_str_or(member, "member_id", ""));
-    if (member == NULL && (rv = project_resolve(cli, cli->argv[1], project)) != CLI_OK) {
-        return rv;
-    }
-    member_path(cli->image_id, project, text);
-    rv = cli_call(cli, "DELETE", text, NULL, NULL);
-    (void)snprintf(text, sizeof(text), "is no longer shared with project %s", project);
-    return rv == CLI_OK ? images_report(cli, cli->image_id, text) : rv;
+    return rv == CLI_OK ? image_change_one(cli, "unshared", unshare_from, NULL) : rv;
 }
 
 static int answer(struct cli *cli, const char *status, const char *done)
@@ -130,12 +126,14 @@ static int answer(struct cli *cli, const char *status, const char *done)
     if (rv == CLI_OK) {
         rv = other != NULL ? project_resolve(cli, other, project) : project_own(cli, project);
     }
-    if (rv != CLI_OK || (rv = images_find_offered(cli, cli->argv[0], cli->image_id)) != CLI_OK) {
+    if (rv != CLI_OK ||
+        (rv = lookup_id(cli, LOOKUP_TO_ANSWER, cli->argv[0], cli->image_id)) != CLI_OK) {
         return rv;
     }
     json_auto_t *body = json_pack("{s:s}", "status", status);
     member_path(cli->image_id, project, path);
-    rv = cli_call(cli, "PUT", path, body, NULL);
+    rv = change_send(
+        cli, &(struct change_request){"image", cli->image_id, status, "PUT", path, body}, NULL);
     return rv == CLI_OK ? images_report(cli, cli->image_id, done) : rv;
 }
 

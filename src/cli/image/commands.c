@@ -19,9 +19,9 @@
         CLI_FLAG("--shared", "Match only shared images"),                                    \
         CLI_FLAG("--private", "Match only private images"),                                  \
         CLI_FLAG("--hidden", "Match only hidden images")
-#define REMOVAL_OPTIONS                                                   \
-    CLI_VALUE("--limit", "N", "Take only the first N images that match"), \
-        CLI_FLAG("--dry-run", "Show the images, and change nothing"),     \
+#define REMOVAL_OPTIONS                                                    \
+    CLI_VALUE("--limit", "N", "Take only the first N images that can go"), \
+        CLI_FLAG("--dry-run", "Show the images, and change nothing"),      \
         CLI_FLAG("--yes", "Do not ask; a filter needs this without a terminal")
 /* What upload and copy share (fields.h). */
 #define NEW_IMAGE_OPTIONS                                                                \
@@ -187,7 +187,7 @@ const struct cli_command cli_image_commands[] = {
         .details = "IMAGE is a name, an ID, or the last or first six or more characters of an ID. "
                    "Nothing is deleted unless all images are found. In place of images you can "
                    "give the filters of `tessera image list`. They leave out protected images, and "
-                   "the snapshots of shelved servers.",
+                   "the snapshots of shelved servers. A hidden image needs its ID or a filter.",
         .options =
             CLI_OPTIONS(FILTER_OPTIONS, CLI_FLAG("--all", "Include hidden and community images"),
                         CLI_FLAG("--wrong-format", "Match images that no guest can boot"),
@@ -333,7 +333,8 @@ const struct cli_command cli_image_commands[] = {
         .operands = "IMAGE DIRECTORY",
         .group = CLI_GROUP_IMAGES,
         .help = "Write an image and its metadata to a directory",
-        .details = "The command creates the directory. One that exists must be empty.",
+        .details = "The command creates the directory. One that exists must be empty. It refuses "
+                   "an image whose data is still arriving.",
         .examples = CLI_EXAMPLES("tessera image export debian-13 debian-export"),
         .run = cmd_image_export,
     },
@@ -343,7 +344,9 @@ const struct cli_command cli_image_commands[] = {
         .group = CLI_GROUP_IMAGES,
         .help = "Create an image from an exported directory",
         .details =
-            "Over the local socket, the image keeps its owner. With a login, your project gets it.",
+            "Over the local socket, the image keeps its owner. With a login, your project gets it. "
+            "It becomes private if you may not publish images. An image that has the ID and its "
+            "data already stays as it is.",
         .options = CLI_OPTIONS(
             CLI_VALUE("--owner", "PROJECT", "Give the image to the project with this name or ID"),
             CLI_FLAG("--new-id", "Give the image a new ID")),

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/image/images.h"
+#include "cli/image/lookup.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -90,13 +91,10 @@ bool deleted_is_kept(struct cli *cli, const char *id)
     }
 }
 
-static bool is_meant(const json_t *image, const char *word)
+static bool has_id_part(const json_t *image, const char *word)
 {
     const char *id = json_str_or(image, "id", "");
     size_t size = strlen(word), all = strlen(id);
-    if (strcmp(json_str_or(image, "name", ""), word) == 0) {
-        return size > 0;
-    }
     return images_may_be_id_part(word) &&
            (str_starts(id, word) || (all > size && strcmp(id + all - size, word) == 0));
 }
@@ -118,27 +116,28 @@ static void explain_mismatch(const char *word, const json_t *found)
     }
 }
 
-int deleted_read(struct cli *cli, const char *word, json_t **image_out)
+json_t *deleted_find(const struct cli *cli, const json_t *entries, const char *word)
 {
-    json_auto_t *entries = json_array(), *found = json_array();
-    int rv = deleted_read_all(cli, entries);
-    if (rv != CLI_OK) {
-        return rv;
-    }
+    json_auto_t *found = json_array(), *passed_over = json_array();
     for (size_t i = 0; i < json_array_size(entries); i++) {
         json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
         if (strcmp(json_str_or(image, "id", ""), word) == 0) {
-            *image_out = json_incref(image);
-            return CLI_OK;
+            return image;
         }
-        if (is_meant(image, word)) {
+        bool named = strcmp(json_str_or(image, "name", ""), word) == 0;
+        if (named && !lookup_is_callers(cli, image)) {
+            (void)json_array_append(passed_over, image);
+        } else if (named || has_id_part(image, word)) {
             (void)json_array_append(found, entry);
         }
     }
-    if (json_array_size(found) != 1) {
-        explain_mismatch(word, found);
-        return CLI_REFUSED;
+    if (json_array_size(found) == 1) {
+        return json_obj(json_array_get(found, 0), "image");
     }
-    *image_out = json_incref(json_obj(json_array_get(found, 0), "image"));
-    return CLI_OK;
+    if (json_array_size(found) == 0 && json_array_size(passed_over) > 0) {
+        lookup_explain_passed_over(cli, word, passed_over);
+    } else {
+        explain_mismatch(word, found);
+    }
+    return NULL;
 }

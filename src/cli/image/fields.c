@@ -132,13 +132,24 @@ bool fields_take(struct cli *cli, json_t *fields)
     return good;
 }
 
-int fields_resolve(struct cli *cli, json_t *fields)
+static int resolve_owner(struct cli *cli, json_t *fields,
+                         int (*resolve)(struct cli *cli, const char *word, char *id_out))
 {
     char id[PROJECT_ID_TEXT];
     const char *owner = json_str(fields, "owner");
-    int rv = owner != NULL ? project_resolve(cli, owner, id) : CLI_OK;
+    int rv = owner != NULL ? resolve(cli, owner, id) : CLI_OK;
     if (owner != NULL && rv == CLI_OK) {
         (void)json_set_str(fields, "owner", id);
     }
     return rv;
+}
+
+int fields_resolve(struct cli *cli, json_t *fields)
+{
+    return resolve_owner(cli, fields, project_resolve);
+}
+
+int fields_resolve_filter(struct cli *cli, json_t *fields)
+{
+    return resolve_owner(cli, fields, project_resolve_former);
 }

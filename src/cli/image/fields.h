@@ -12,6 +12,8 @@ bool fields_take(struct cli *cli, json_t *fields);
 bool fields_take_properties(struct cli *cli, json_t *fields, bool *replaced_out);
 /* Replaces a project's name in "owner" with its id. Call it after the login. */
 int fields_resolve(struct cli *cli, json_t *fields);
+/* The same for a filter, which may also name a project that was deleted. */
+int fields_resolve_filter(struct cli *cli, json_t *fields);
 /* Takes each use of a repeatable option, and appends its value to @values. */
 bool fields_take_all(struct cli *cli, const char *option, json_t *values);
 /* Whether @key can name a property. If not, it prints the reason. */

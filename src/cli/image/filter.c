@@ -135,7 +135,7 @@ int filter_choose(struct cli *cli, const struct filter *f, json_t *images)
 {
     struct choice c = {.filter = f, .images = images};
     bool hidden = json_bool(f->fields, "os_hidden", false);
-    int rv = fields_resolve(cli, f->fields);
+    int rv = fields_resolve_filter(cli, f->fields);
     if (rv == CLI_OK && f->pending) {
         rv = project_own(cli, c.project);
     }
@@ -189,12 +189,17 @@ int filter_choose_skipped(struct cli *cli, const struct filter *f, const json_t 
     return CLI_OK;
 }
 
-void filter_arrange(const struct filter *f, const json_t *names, json_t *images)
+void filter_sort(const struct filter *f, const json_t *names, json_t *images)
 {
     static const struct order newest = {.count = 1, .keys = {{ORDER_CREATED, true}}};
     if (f->order.count > 0 || (f->limit < INT64_MAX && f->all)) { /* hidden images came last */
         order_sort(f->order.count > 0 ? &f->order : &newest, names, images);
     }
+}
+
+void filter_arrange(const struct filter *f, const json_t *names, json_t *images)
+{
+    filter_sort(f, names, images);
     while ((int64_t)json_array_size(images) > f->limit) {
         (void)json_array_remove(images, json_array_size(images) - 1);
     }
@@ -222,7 +227,7 @@ static bool matches_deleted(const struct filter *f, const json_t *image)
 int filter_choose_deleted(struct cli *cli, const struct filter *f, json_t *chosen)
 {
     json_auto_t *entries = json_array();
-    int rv = fields_resolve(cli, f->fields);
+    int rv = fields_resolve_filter(cli, f->fields);
     if (rv != CLI_OK || (rv = deleted_read_all(cli, entries)) != CLI_OK) {
         return rv;
     }

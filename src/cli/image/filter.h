@@ -31,7 +31,9 @@ int filter_choose(struct cli *cli, const struct filter *f, json_t *images);
  * @chosen: from filter_choose. */
 int filter_choose_skipped(struct cli *cli, const struct filter *f, const json_t *chosen,
                           json_t *skipped);
-/* Sorts them, and applies the limit. @names: see order_sort. */
+/* Puts them into the order in which the limit counts. @names: see order_sort. */
+void filter_sort(const struct filter *f, const json_t *names, json_t *images);
+/* The same, and it applies the limit. */
 void filter_arrange(const struct filter *f, const json_t *names, json_t *images);
 /* Appends those entries of deleted_read_all that match, up to the limit. Their age is that of the
  * deletion. */

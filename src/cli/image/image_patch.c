@@ -20,32 +20,14 @@ void image_patch_add(json_t *changes, const char *op, const char *key, json_t *v
                                                    "value", value));
 }
 
-/* Returns the HTTP status or a negative code, as connection_try. */
-static int try_patch(struct cli *cli, const char *id, const json_t *changes, json_t **answer_out)
-{
-    char path[300];
-    if (json_array_size(changes) == 0) {
-        return 200;
-    }
-    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
-    return connection_try(&cli->conn, "PATCH", path, changes, answer_out);
-}
-
-int image_patch_call(struct cli *cli, const char *id, const json_t *changes)
-{
-    json_auto_t *answer = NULL;
-    int status = try_patch(cli, id, changes, &answer);
-    if (status < 0) {
-        (void)fprintf(stderr, "tessera: %s\n", connection_trouble(&cli->conn, status, answer));
-        return CLI_UNAVAILABLE;
-    }
-    return status == 200 ? CLI_OK : cli_fail(status, answer);
-}
-
 int image_patch_send(struct cli *cli, const char *id, json_t *changes, const char *failure)
 {
+    char path[300];
     json_auto_t *answer = NULL;
-    int status = try_patch(cli, id, changes, &answer);
+    (void)snprintf(path, sizeof(path), "/v2/images/%.255s", id);
+    int status = json_array_size(changes) > 0
+                     ? connection_try(&cli->conn, "PATCH", path, changes, &answer)
+                     : 200;
     if (status != 200) {
         (void)fprintf(stderr, "tessera: %s: %s\n", failure,
                       json_str_or(json_obj(answer, "error"), "message", ""));

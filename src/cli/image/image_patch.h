@@ -7,8 +7,6 @@
 /* Takes @changes, a JSON patch that may be empty. @failure: what the user reads before the reason.
  */
 int image_patch_send(struct cli *cli, const char *id, json_t *changes, const char *failure);
-/* Sends @changes, which it borrows, and reports a failure as cli_call does. */
-int image_patch_call(struct cli *cli, const char *id, const json_t *changes);
 /* Appends one operation on the field or property @key. @value is borrowed, and may be NULL. */
 void image_patch_add(json_t *changes, const char *op, const char *key, json_t *value);
 

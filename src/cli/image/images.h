@@ -14,6 +14,8 @@ int images_walk(struct cli *cli, const char *first, const char *key, images_visi
                 void *arg);
 /* Appends all those items to @all. */
 int images_read_pages(struct cli *cli, const char *first, const char *key, json_t *all);
+/* Visits the images of the list with these @parameters, and then the hidden ones. */
+int images_walk_both(struct cli *cli, const char *parameters, images_visit *visit, void *arg);
 /* Visits every image that the user sees, in any status, and hidden ones too. */
 int images_walk_all(struct cli *cli, images_visit *visit, void *arg);
 /* A new array of the records in an object that has them by their ids. @by_id may be NULL. */
@@ -23,14 +25,13 @@ const char *images_condition(const json_t *image);
 bool images_import_failed(const json_t *image);
 /* The reply to GET /v1/images/ID/about, or NULL. It prints nothing. A new reference. */
 json_t *images_about(struct cli *cli, const json_t *image);
+/* Whether @rights, a list of GET /v1/rights, has the one of this @name. */
+bool images_rights_include(const json_t *rights, const char *name);
 /* Whether @word could be the start or the end of an id. */
 bool images_may_be_id_part(const char *word);
+bool images_may_be_id_end(const char *word);
 /* Reads the image with this id, name, or start or end of an id. */
 int images_read(struct cli *cli, const char *word, json_t **image_out);
-/* The same, but it refuses the name of one image that is also a part of another one's id. */
-int images_read_to_delete(struct cli *cli, const char *word, json_t **image_out);
-/* As cli_find_image, but a name means a shared image, even if it was not accepted. */
-int images_find_offered(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID]);
 /* Reports a change: prints the image with -o json, and otherwise `Image "NAME" @what.` */
 int images_report(struct cli *cli, const char *id, const char *what);
 /* Prints `Image "NAME" @what.` */

@@ -14,7 +14,7 @@ enum { SPACE_WAIT_MS = 5000, USERS_SHOWN = 10 };
 
 void impact_tell_space(struct cli *cli, json_t *selection, bool purging)
 {
-    if (cli->quiet || !directory_has_role(cli, "admin")) {
+    if (cli->quiet || !directory_is_admin(cli)) {
         return;
     }
     json_auto_t *body = tsr_need(json_pack("{s:[]}", "images")), *answer = NULL;
@@ -45,7 +45,7 @@ void impact_tell_space(struct cli *cli, json_t *selection, bool purging)
     }
 }
 
-static void print_users(const json_t *users, const char *kind, FILE *stream)
+static void print_users(const json_t *users, const char *kind)
 {
     for (size_t i = 0; i < json_array_size(users) && i < USERS_SHOWN; i++) {
         const json_t *user = json_array_get(users, i);
@@ -53,16 +53,15 @@ static void print_users(const json_t *users, const char *kind, FILE *stream)
         char_auto_t *id = print_safe(json_str(user, "id"));
         char_auto_t *name = print_safe(json_str(user, "name"));
         char_auto_t *status = print_safe(json_str(user, "status"));
-        (void)fprintf(stream, "  %s %s (%s, %s), as its %s\n", kind, name, id, status, uses_as);
+        (void)fprintf(stderr, "  %s %s (%s, %s), as its %s\n", kind, name, id, status, uses_as);
     }
     if (json_array_size(users) > USERS_SHOWN) {
-        (void)fprintf(stream, "  and %zu more, which `tessera image servers` lists\n",
+        (void)fprintf(stderr, "  and %zu more, which `tessera image servers` lists\n",
                       json_array_size(users) - USERS_SHOWN);
     }
 }
 
-void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, bool filtered,
-                         FILE *stream)
+void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, bool filtered)
 {
     (void)fflush(stdout);
     if (nova_is_absent(cli)) {
@@ -71,12 +70,12 @@ void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection,
     /* The list of all servers can take minutes. A person sees its progress, and can interrupt it.
      */
     if (!use->known && isatty(STDIN_FILENO) != 1) {
-        (void)fprintf(stream, "Nova was not asked which images are in use. %s does that.\n",
+        (void)fprintf(stderr, "Nova was not asked which images are in use. %s does that.\n",
                       filtered ? "The filter --unused" : "`tessera image servers IMAGE`");
         return;
     }
     if (!in_use_ask(cli, use)) {
-        in_use_say_unknown(use, stream);
+        in_use_say_unknown(use, stderr);
         return;
     }
     bool any = false;
@@ -87,16 +86,16 @@ void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection,
         if (in_use_has(use, image)) {
             json_auto_t *servers = in_use_servers(use, image), *others = in_use_images(use, image);
             char_auto_t *name = print_safe(json_str(image, "name"));
-            (void)fprintf(stream, "Warning: %s (%s) is in use by:\n", name, id);
-            print_users(servers, "server", stream);
-            print_users(others, "image", stream);
+            (void)fprintf(stderr, "Warning: %s (%s) is in use by:\n", name, id);
+            print_users(servers, "server");
+            print_users(others, "image");
             any = true;
-        } else if (in_use_require_for(use, image, stream) != CLI_OK) {
+        } else if (in_use_require_for(use, image, stderr) != CLI_OK) {
             any = true;
         }
     }
     if (!any) {
-        (void)fprintf(stream, "Nova has no server that uses %s.\n",
+        (void)fprintf(stderr, "Nova has no server that uses %s.\n",
                       json_object_size(selection) > 1 ? "them" : "it");
     }
 }

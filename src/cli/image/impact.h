@@ -7,9 +7,8 @@
 
 /* Tells an administrator on standard error how much disk space becomes free. */
 void impact_tell_space(struct cli *cli, json_t *selection, bool purging);
-/* Names the servers that use them. Says nothing where the catalog has no Nova. @filtered: a filter
- * has chosen them. */
-void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, bool filtered,
-                         FILE *stream);
+/* Names the servers that use them there. Says nothing where the catalog has no Nova. @filtered: a
+ * filter has chosen them. */
+void impact_tell_servers(struct cli *cli, struct in_use *use, json_t *selection, bool filtered);
 
 #endif

@@ -68,24 +68,37 @@ static int search(const struct cli *cli, const char *word, json_t *found)
     return status == 200 && by_id != 404 ? by_id : status;
 }
 
-static int resolve(struct cli *cli, const char *word, bool warn_unchecked,
-                   char id_out[PROJECT_ID_TEXT])
+enum use { USE_PLAIN, USE_AS_MEMBER, USE_EVEN_IF_DELETED };
+
+/* No project with the id @word was found. A tenant cannot check an id, and a login to a domain does
+ * not see the projects of other domains. */
+static int judge_unknown_id(const struct cli *cli, const char *word, int status, enum use use)
+{
+    bool denied = status == 200 && json_obj(cli->conn.login, "domain") == NULL;
+    if (denied) {
+        (void)fprintf(stderr, "tessera: %sno project has the ID %s\n",
+                      use == USE_EVEN_IF_DELETED ? "warning: " : "", word);
+        return use == USE_EVEN_IF_DELETED ? CLI_OK : CLI_REFUSED;
+    }
+    if (use == USE_AS_MEMBER && !cli->quiet) {
+        (void)fputs("tessera: note that your login cannot check whether a project has this ID\n",
+                    stderr);
+    }
+    return CLI_OK;
+}
+
+static int resolve(struct cli *cli, const char *word, enum use use, char id_out[PROJECT_ID_TEXT])
 {
     json_auto_t *found = json_object();
     int status = search(cli, word, found);
     size_t count = json_object_size(found);
     (void)str_copy(id_out, PROJECT_ID_TEXT,
                    count == 1 ? json_object_iter_key(json_object_iter(found)) : word);
-    /* A tenant cannot check an id, and the images of a deleted project still have its id. */
-    if (count == 1 || (count == 0 && project_has_form_of_id(word))) {
-        if (count == 0 && status == 200) {
-            (void)fprintf(stderr, "tessera: warning: no project has the ID %s\n", word);
-        } else if (count == 0 && warn_unchecked) {
-            (void)fputs(
-                "tessera: note that your login cannot check whether a project has this ID\n",
-                stderr);
-        }
+    if (count == 1) {
         return CLI_OK;
+    }
+    if (count == 0 && project_has_form_of_id(word)) {
+        return judge_unknown_id(cli, word, status, use);
     }
     if (status < 0 || status >= 500) {
         (void)fprintf(
@@ -103,12 +116,24 @@ static int resolve(struct cli *cli, const char *word, bool warn_unchecked,
 
 int project_resolve(struct cli *cli, const char *word, char id_out[PROJECT_ID_TEXT])
 {
-    return resolve(cli, word, false, id_out);
+    return resolve(cli, word, USE_PLAIN, id_out);
 }
 
 int project_resolve_member(struct cli *cli, const char *word, char id_out[PROJECT_ID_TEXT])
 {
-    return resolve(cli, word, !cli->quiet, id_out);
+    return resolve(cli, word, USE_AS_MEMBER, id_out);
+}
+
+int project_resolve_former(struct cli *cli, const char *word, char id_out[PROJECT_ID_TEXT])
+{
+    return resolve(cli, word, USE_EVEN_IF_DELETED, id_out);
+}
+
+bool project_is_found(const struct cli *cli, const char *word)
+{
+    json_auto_t *found = json_object();
+    (void)search(cli, word, found);
+    return json_object_size(found) > 0;
 }
 
 static bool names_all_owners(const json_t *names, const json_t *images)

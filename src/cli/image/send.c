@@ -203,8 +203,7 @@ static int upload_pieces(struct cli *cli, struct pieces *p, struct upload_run *r
 
 /* --- the choice ----------------------------------------------------------------------------- */
 
-/* @empty: the id of an image that an earlier run has left without data, or NULL. The service does
- * not list its upload if the image belongs to another project than the caller's. */
+/* @empty: the id of an image that an earlier run has left without data, or NULL. */
 static int upload(struct cli *cli, struct pieces *p, struct upload_run *run, const json_t *body,
                   struct source *s, const char *empty)
 {

@@ -195,13 +195,43 @@ void unfinished_print_others(const json_t *others)
     }
 }
 
+static bool has_tag(const json_t *image, const json_t *tag)
+{
+    const json_t *tags = json_arr(image, "tags");
+    for (size_t i = 0; i < json_array_size(tags); i++) {
+        if (json_equal(json_array_get(tags, i), tag)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The mark among the @fields stands for all options, but users can have changed the image since. */
+static bool has_fields(const json_t *image, const json_t *fields)
+{
+    const char *key, *visibility = json_str_or(image, "visibility", "");
+    json_t *value;
+    size_t i;
+    bool same = json_str(fields, "visibility") != NULL ||
+                (strcmp(visibility, "public") != 0 && strcmp(visibility, "community") != 0);
+    json_object_foreach((json_t *)(uintptr_t)fields, key, value)
+    {
+        same = same && (json_is_array(value) || json_equal(json_object_get(image, key), value));
+    }
+    json_array_foreach(json_arr(fields, "tags"), i, value)
+    {
+        same = same && has_tag(image, value);
+    }
+    return same;
+}
+
 /* An active image comes first, and otherwise the newest. Borrowed; NULL: none fits. */
 static json_t *best_of(const json_t *images, const json_t *fields)
 {
     json_t *best = NULL;
     for (size_t n = 0; n < json_array_size(images); n++) {
         json_t *image = json_array_get(images, n);
-        if (!pieces_image_has_fields(image, fields)) {
+        if (!has_fields(image, fields)) {
             continue;
         }
         if (image_status_in(image, IMAGE_ACTIVE)) {

@@ -107,7 +107,9 @@ int unpacked_settle(struct cli *cli, const struct unpacked *u, const json_t *giv
             image_patch_add(changes, "remove", key, NULL);
         }
     }
-    return image_patch_call(cli, id, changes);
+    char path[128];
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
+    return json_array_size(changes) > 0 ? cli_call(cli, "PATCH", path, changes, NULL) : CLI_OK;
 }
 
 bool unpacked_was_packed(const struct unpacked *u)

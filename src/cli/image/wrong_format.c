@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/image/commands.h"
+#include "cli/image/image_change.h"
 #include "cli/image/image_patch.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -141,17 +142,12 @@ static int find_format(struct cli *cli, const char *id, char *out, size_t size)
     return rv;
 }
 
-int wrong_format_correct(struct cli *cli)
+static int correct(struct change *c, json_t *record)
 {
+    struct cli *cli = c->cli;
     char path[600], format[32] = "";
-    if (cli->argc < 1 || cli->argc > 2) {
-        return CLI_USAGE;
-    }
-    int rv = cli_connect(cli);
-    if (rv != CLI_OK || (rv = cli_take_image(cli)) != CLI_OK) {
-        return rv;
-    }
-    const char *id = cli->argv[0];
+    const char *id = json_str_or(record, "id", "");
+    int rv;
     if (cli->argc == 2) {
         (void)str_copy(format, sizeof(format), cli->argv[1]);
     } else if ((rv = find_format(cli, id, format, sizeof(format))) != CLI_OK) {
@@ -159,7 +155,7 @@ int wrong_format_correct(struct cli *cli)
     }
     json_auto_t *body = json_pack("{s:s}", "disk_format", format), *image = NULL;
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/format", id);
-    if ((rv = cli_call(cli, "PUT", path, body, NULL)) != CLI_OK) {
+    if ((rv = change_call(c, "PUT", path, body, NULL)) != CLI_OK) {
         return rv;
     }
     json_auto_t *found = NULL;
@@ -179,4 +175,10 @@ int wrong_format_correct(struct cli *cli)
         (void)printf("%s has the format %s now, with a virtual size of %s\n", id, format, size);
     }
     return CLI_OK;
+}
+
+int wrong_format_correct(struct cli *cli)
+{
+    int rv = cli->argc == 1 || cli->argc == 2 ? cli_connect(cli) : CLI_USAGE;
+    return rv == CLI_OK ? image_change_one(cli, "changed", correct, NULL) : rv;
 }

@@ -79,6 +79,10 @@ int cmd_openrc(struct cli *cli)
     if (cli->argc > 0) {
         return CLI_USAGE;
     }
+    if ((project != NULL && project[0] == '\0') || (user != NULL && user[0] == '\0')) {
+        (void)fputs("tessera: --project and --user must not be empty\n", stderr);
+        return CLI_USAGE;
+    }
     tsr_assert(asprintf(&path, "/v1/openrc?format=json") >= 0);
     put(&path, "project", project);
     put(&path, "user", user);

@@ -10,11 +10,13 @@
 #include "agents/copy/migrate/glance_rules.h"
 #include "agents/copy/migrate/lost_data.h"
 #include "agents/copy/migrate/pairs.h"
+#include "cli/change.h"
 #include "cli/migrate/commands.h"
 #include "cli/migrate/migration.h"
 #include "cli/migrate/report.h"
-#include "cli/terminal/confirm.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
 
@@ -24,6 +26,12 @@ struct options {
     const char *from;
     bool plan, check, remove, force, yes;
     int64_t jobs;
+};
+
+struct run {
+    const struct options *o;
+    struct migration m;
+    struct closing closing;
 };
 
 /* --- the two sides -------------------------------------------------------------------------- */
@@ -96,7 +104,7 @@ static int64_t measure(struct migration *m)
 }
 
 /* Handles images that came from this Glance and have been deleted there since. */
-static void remove_deleted(struct migration *m)
+static void remove_deleted(const struct change *c, struct migration *m)
 {
     struct worker w = migration_worker(m);
     json_t *left = json_array(), *image;
@@ -104,11 +112,18 @@ static void remove_deleted(struct migration *m)
     json_array_foreach(m->deleted, i, image)
     {
         struct err err = {0};
-        if (migration_remove(&w, json_str_or(image, "id", ""), &err) != 0) {
-            (void)fprintf(stderr, "tessera: %s was not deleted: %s\n", json_str_or(image, "id", ""),
-                          err.msg);
+        const char *id = json_str_or(image, "id", "");
+        if (!change_has(c, id)) {
+            (void)json_array_append(left, image);
+        } else if (migration_remove(&w, id, &err) != 0) {
+            bool lost = err.code == TSR_EEOF || err.code == TSR_EIO || err.code == TSR_ETIMEOUT;
+            (void)fprintf(stderr, "tessera: %s %s deleted: %s\n", id,
+                          lost ? "may or may not have been" : "was not", err.msg);
             (void)json_array_append(left, image);
         } else {
+            char_auto_t *name = print_safe(json_str(image, "name"));
+            (void)fprintf(change_preview(c->cli), "Image \"%s\" (%s) was deleted.\n", name, id);
+            (void)fflush(stdout);
             m->removed++;
         }
     }
@@ -161,9 +176,10 @@ static int compare_size(const void *a, const void *b)
     return x->size < y->size ? 1 : x->size > y->size ? -1 : 0;
 }
 
-static int move(const struct cli *cli, struct migration *m, const struct options *o,
+static int move(const struct change *c, struct migration *m, const struct options *o,
                 struct closing *closing)
 {
+    const struct cli *cli = c->cli;
     struct err err = {0};
     interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
     /* The largest first, so that none of them is left alone at the end. */
@@ -185,15 +201,14 @@ static int move(const struct cli *cli, struct migration *m, const struct options
         rv = lost_data_mark_items(m, &err);
     }
     if (o->remove) {
-        remove_deleted(m);
+        remove_deleted(c, m);
     }
     report_end(cli, m, false);
     bool undone = report_left_out(m) > 0 || (o->remove && json_array_size(m->deleted) > 0);
     return rv != 0 ? migration_say(&err) : undone ? CLI_FAILED : CLI_OK;
 }
 
-static int survey_and_move(const struct cli *cli, struct migration *m, const struct options *o,
-                           struct closing *closing)
+static int survey(const struct cli *cli, struct migration *m, const struct options *o, bool shows)
 {
     struct err err = {0};
     if (migration_survey(m, &err) != 0 || pairs_add_owners(m, &err) != 0 ||
@@ -201,7 +216,7 @@ static int survey_and_move(const struct cli *cli, struct migration *m, const str
         return migration_say(&err);
     }
     if (o->check) {
-        return check(cli, m);
+        return CLI_OK;
     }
     int rv = migration_quotas(m, &err);
     if (rv != 0) {
@@ -210,7 +225,7 @@ static int survey_and_move(const struct cli *cli, struct migration *m, const str
     struct site_link link = site_link_new(&m->target);
     int64_t room = migration_room(m, &link), bytes = report_bytes_to_copy(m);
     site_link_free(&link);
-    if (o->plan || (!cli->quiet && !cli->json)) {
+    if (o->plan || (shows && !cli->quiet && !cli->json)) {
         report_plan(cli, m, o->plan ? measure(m) : 0, room);
     }
     if (o->plan) {
@@ -227,47 +242,99 @@ static int survey_and_move(const struct cli *cli, struct migration *m, const str
                       need, have);
         return CLI_REFUSED;
     }
-    if (o->remove && json_array_size(m->deleted) > 0) {
-        char text[160], images[COUNT_TEXT];
-        (void)snprintf(text, sizeof(text), "%s that Glance does not have any more will be deleted.",
-                       str_count(images, (int64_t)json_array_size(m->deleted), "image"));
-        rv = cli_confirm_loss(o->yes, text);
-    }
-    return rv == CLI_OK ? move(cli, m, o, closing) : rv;
+    return CLI_OK;
 }
 
-static int run(const struct cli *cli, struct migration *m, const struct options *o)
+/* Forgets all that a survey has found, and keeps the login at Glance. */
+static void begin_again(struct migration *m)
 {
-    struct closing closing = {
-        .m = m, .every_ms = CLOSING_EVERY_MS, .list_copies = list_copies, .close = migration_close};
+    const struct migration fresh = {.source = m->source, .jobs = m->jobs};
+    m->source = (struct remote){0};
+    migration_free(m);
+    memcpy(m, &fresh, sizeof(*m));
+    migration_init(m);
+}
+
+/* Closes access and compares both sides. Its things are the images that --delete takes. If a person
+ * may still say no, it stores no pairs of projects, so the survey is repeated afterwards. */
+static int select_deleted(struct change *c)
+{
+    struct run *r = c->arg;
+    struct migration *m = &r->m;
+    bool acts = !r->o->plan && !r->o->check, again = c->shown != NULL;
     struct err err = {0};
-    if (pairs_prepare(m, &(struct pairs_source){0}, &err) != 0 ||
-        (!m->dry_run && closing_pass(&closing, &err) != 0)) {
+    if (again) {
+        closing_stop(&r->closing);
+        begin_again(m);
+    }
+    r->closing = (struct closing){
+        .m = m, .every_ms = CLOSING_EVERY_MS, .list_copies = list_copies, .close = migration_close};
+    c->provisional = acts && r->o->remove && !again && change_has_person(c);
+    m->dry_run = !acts || c->provisional;
+    if (open_tessera(c->cli, m, &err) != 0 ||
+        pairs_prepare(m, &(struct pairs_source){0}, &err) != 0 ||
+        (acts && closing_pass(&r->closing, &err) != 0)) {
         return migration_say(&err);
     }
-    if (!m->dry_run) {
-        closing_start(&closing);
+    if (acts) {
+        closing_start(&r->closing);
     }
-    int code = survey_and_move(cli, m, o, &closing);
-    closing_stop(&closing);
-    report_late(m);
+    int code = survey(c->cli, m, r->o, !again);
+    for (size_t n = 0; acts && r->o->remove && n < json_array_size(m->deleted); n++) {
+        json_t *image = json_array_get(m->deleted, n);
+        const char *id = json_str_or(image, "id", "");
+        change_add(c, id, image, json_incref(image), "image %s", id);
+    }
+    return code;
+}
+
+static void ask_deletion(struct change *c)
+{
+    enum { NAMED_MAX = 10 };
+    const struct run *r = c->arg;
+    char images[COUNT_TEXT];
+    size_t count = change_count(c);
+    change_question(c, CHANGE_ASKS_PERSON,
+                    "%s that Glance (%s) does not have any more will be deleted:",
+                    str_count(images, (int64_t)count, "image"), r->o->from);
+    for (size_t n = 0; n < count && n < NAMED_MAX; n++) {
+        const json_t *image = json_array_get(r->m.deleted, n);
+        change_question(c, CHANGE_ASKS_PERSON, "  %s (%s)", json_str_or(image, "id", ""),
+                        json_str_or(image, "name", "-"));
+    }
+    if (count > NAMED_MAX) {
+        change_question(c, CHANGE_ASKS_PERSON, "  and %zu more", count - NAMED_MAX);
+    }
+}
+
+static int run(struct cli *cli, struct run *r)
+{
+    static const struct change_verb verb = {
+        .done = "deleted", .select = select_deleted, .show = ask_deletion};
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = r, .yes = r->o->yes};
+    int code = change_agree(&c);
+    if (code == CLI_REFUSED && c.provisional) {
+        (void)fputs("Nothing was copied or deleted. Only access that Glance has closed was closed "
+                    "here too.\n",
+                    stderr);
+    } else if (code == CLI_OK && !r->o->plan) {
+        code = r->o->check ? check(cli, &r->m) : move(&c, &r->m, r->o, &r->closing);
+    }
+    closing_stop(&r->closing);
+    report_late(&r->m);
     return code;
 }
 
 /* --- the command ---------------------------------------------------------------------------- */
 
-static int connect_and_run(struct cli *cli, struct migration *m, const struct options *o,
-                           struct site_pins *pins)
+static int connect_and_run(struct cli *cli, struct run *r, struct site_pins *pins)
 {
     struct err err = {0};
-    if (remote_open(&m->source, "Glance", "Keystone", o->from, pins, &err) != 0) {
+    if (remote_open(&r->m.source, "Glance", "Keystone", r->o->from, pins, &err) != 0) {
         return migration_say(&err);
     }
-    int rv = migration_connect(cli, o->from);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    return open_tessera(cli, m, &err) == 0 ? run(cli, m, o) : migration_say(&err);
+    int rv = migration_connect(cli, r->o->from);
+    return rv == CLI_OK ? run(cli, r) : rv;
 }
 
 int cmd_migrate_glance(struct cli *cli)
@@ -280,7 +347,7 @@ int cmd_migrate_glance(struct cli *cli)
                         .force = cli_flag(cli, "--force"),
                         .yes = cli_flag(cli, "--yes"),
                         .jobs = JOBS};
-    struct migration m = {.plan = o.plan, .dry_run = o.plan || o.check};
+    struct run r = {.o = &o, .m.plan = o.plan};
     struct site_pins pins = {0};
     if (!migration_take_pins(cli, &pins) || o.from == NULL || cli->argc != 0 ||
         cli_excludes(o.plan && o.check, "--plan", "--check") ||
@@ -293,11 +360,11 @@ int cmd_migrate_glance(struct cli *cli)
     if (o.plan && glance_rules_read(config, &rules, &err) != 0) {
         return migration_say(&err);
     }
-    m.on_listed = cli->json || cli->quiet ? NULL : report_begin;
-    m.glance_rules = rules;
-    m.jobs = (unsigned)o.jobs;
-    migration_init(&m);
-    int rv = connect_and_run(cli, &m, &o, &pins);
-    migration_free(&m);
+    r.m.on_listed = cli->json || cli->quiet ? NULL : report_begin;
+    r.m.glance_rules = rules;
+    r.m.jobs = (unsigned)o.jobs;
+    migration_init(&r.m);
+    int rv = connect_and_run(cli, &r, &pins);
+    migration_free(&r.m);
     return rv;
 }

@@ -8,10 +8,10 @@
 #include "agents/copy/migrate/closing.h"
 #include "agents/copy/mirror/chunks.h"
 #include "agents/copy/mirror/mirror.h"
+#include "cli/change.h"
 #include "cli/migrate/migration.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/report.h"
-#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
@@ -208,9 +208,18 @@ static int confirm_taking_back(struct mirror *mi, struct worker *w, struct err *
         return rv;
     }
     mirror_report_taken_back(mi, images);
-    mi->declined = cli_confirm_loss(mi->yes || mi->m.dry_run,
-                                    "The promoted images become read-only copies again.") != CLI_OK;
-    return mi->declined ? TSR_ECANCELED : 0;
+    change_auto_t c = {.yes = mi->yes, .dry_run = mi->m.dry_run, .provisional = true};
+    change_question(&c, CHANGE_NEEDS_YES,
+                    "The promoted images become read-only copies of those at %s again.", mi->from);
+    int code = change_ask(&c);
+    mi->declined = code != CLI_OK;
+    if (mi->declined) {
+        (void)fputs("No promotion was taken back. Only access that the source has closed was "
+                    "closed here too.\n",
+                    stderr);
+        return err_set(err, code == CLI_USAGE ? TSR_EINVAL : TSR_ECANCELED, "there was no yes");
+    }
+    return 0;
 }
 
 static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
@@ -303,7 +312,10 @@ static int run(struct cli *cli, struct mirror *mi, struct closing *closing, json
     m->target.needs_quorum = m->source.site.needs_quorum = true;
     m->source.site.stall_ms = CHUNKS_STALL_MS;
     if (prepare(mi, closing, err) != 0) {
-        return mi->declined ? CLI_REFUSED : migration_say(err);
+        if (mi->declined) {
+            return err->code == TSR_ECANCELED ? CLI_REFUSED : CLI_USAGE;
+        }
+        return migration_say(err);
     }
     if (json_array_size(mi->tags) > 0 && m->count == 0) {
         (void)fputs("tessera: warning: no image of the source has a tag that --tag names\n",

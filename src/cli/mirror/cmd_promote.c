@@ -3,16 +3,17 @@
 #include <string.h>
 
 #include "agents/copy/mirror/mirror.h"
+#include "cli/change.h"
 #include "cli/image/images.h"
 #include "cli/migrate/migration.h"
 #include "cli/mirror/commands.h"
-#include "cli/terminal/confirm.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/model/warning_codes.h"
 
 static void collect(void *arg, const json_t *mark)
@@ -284,26 +285,82 @@ static int promote(struct cli *cli, struct site_link *link, json_t *marks, json_
     return rv == 0 ? CLI_OK : migration_say(&err);
 }
 
+struct promotion {
+    struct site_link *link;
+    bool all;
+    json_t *staying; /* the marks that --all leaves to their source */
+};
+
+static int select_marks(struct change *c)
+{
+    const struct promotion *p = c->arg;
+    json_auto_t *marks = tsr_need(json_array());
+    struct err err = {0};
+    (void)json_array_clear(p->staying);
+    int code = read_named(c->cli, marks);
+    if (code == CLI_OK && p->all &&
+        mirror_find_promotable(p->link, NULL, marks, p->staying, &err) != 0) {
+        code = migration_say(&err);
+    }
+    for (size_t n = 0; n < json_array_size(marks); n++) {
+        json_t *mark = json_array_get(marks, n);
+        const char *id = json_str_or(mark, "id", "");
+        if (c->shown != NULL && json_object_get(c->shown, id) == NULL) {
+            (void)fprintf(stderr,
+                          "tessera: warning: image %s has arrived since the question, and is not "
+                          "promoted. Run the command again for it\n",
+                          id);
+        }
+        change_add(c, id, mark, json_incref(json_object_get(mark, "cluster")), "image %s", id);
+    }
+    return code;
+}
+
+/* --all takes the copies of every source, also of one that is healthy. */
+static void name_sources(struct change *c)
+{
+    const struct promotion *p = c->arg;
+    json_auto_t *marks = change_records(c), *counts = tsr_need(json_object());
+    char images[COUNT_TEXT];
+    const char *key;
+    json_t *value;
+    json_object_foreach(p->all ? marks : NULL, key, value)
+    {
+        const char *from = json_str_or(value, "from", "the source");
+        (void)json_set_int(counts, from, json_int(counts, from, 0) + 1);
+    }
+    json_object_foreach(counts, key, value)
+    {
+        change_question(c, CHANGE_ASKS_PERSON, "%s will stop following %s.",
+                        str_count(images, json_integer_value(value), "image"), key);
+    }
+    if (json_object_size(counts) > 1 && !change_has_person(c)) {
+        (void)fputs(c->question.data, stderr);
+    }
+}
+
 int cmd_mirror_promote(struct cli *cli)
 {
-    char text[160], images[COUNT_TEXT];
-    bool all = cli_flag(cli, "--all"), yes = cli_flag(cli, "--yes");
-    json_auto_t *marks = json_array(), *staying = json_array();
+    static const struct change_verb verb = {
+        .done = "promoted", .select = select_marks, .show = name_sources};
+    json_auto_t *staying = tsr_need(json_array());
+    struct promotion p = {.all = cli_flag(cli, "--all"), .staying = staying};
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &p, .yes = cli_flag(cli, "--yes")};
     struct site site;
-    struct err err = {0};
-    int code = all == (cli->argc == 0) ? cli_connect(cli) : CLI_USAGE;
-    if (code != CLI_OK || (code = read_named(cli, marks)) != CLI_OK) {
+    int code = p.all == (cli->argc == 0) ? cli_connect(cli) : CLI_USAGE;
+    if (code != CLI_OK) {
         return code;
     }
     open_site(cli, &site);
     site_link_auto_t link = site_link_new(&site);
-    if (all && mirror_find_promotable(&link, NULL, marks, staying, &err) != 0) {
-        return migration_say(&err);
-    }
-    (void)snprintf(text, sizeof(text), "%s will stop following the source.",
-                   str_count(images, (int64_t)json_array_size(marks), "image"));
-    if (all && json_array_size(marks) > 0 && (code = cli_confirm_loss(yes, text)) != CLI_OK) {
+    p.link = &link;
+    if ((code = change_agree(&c)) != CLI_OK) {
         return code;
     }
-    return promote(cli, &link, marks, staying);
+    json_auto_t *agreed = change_records(&c), *marks = images_values(agreed);
+    interrupt_hold();
+    code = promote(cli, &link, marks, staying);
+    (void)fflush(stdout);
+    interrupt_release();
+    return code != CLI_OK ? code : c.refused;
 }

@@ -25,7 +25,7 @@ const struct cli_command cli_mirror_commands[] = {
             CLI_FLAG(
                 "--promote",
                 "With --adopt at the first site, end the way back if all its images have arrived"),
-            CLI_FLAG("--yes", "Do not ask before --adopt takes a promotion back"),
+            CLI_FLAG("--yes", "Let --adopt take a promotion back without asking"),
             CLI_FLAG("--dry-run", "Show what a run would do, and change nothing"),
             CLI_VALUE("--every", "DURATION",
                       "Remember --tag and --delete-after, and warn in the status if no run "

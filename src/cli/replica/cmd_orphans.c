@@ -6,9 +6,9 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/change.h"
 #include "cli/cli.h"
 #include "cli/replica/commands.h"
-#include "cli/terminal/confirm.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/hosts.h"
@@ -199,7 +199,8 @@ static int remove_listed(struct survey *s)
                        json_string_value(listing));
         int status = connection_try(&s->cli->conn, "DELETE", path, NULL, &answer);
         if (status != 204) {
-            (void)fprintf(stderr, "tessera: the orphans of host %s were not removed: %s\n", host,
+            (void)fprintf(stderr, "tessera: the orphans of host %s %s removed: %s\n", host,
+                          status < 0 ? "may or may not have been" : "were not",
                           status == 405 ? "upgrade the host that this command talks to first"
                                         : reason_of(s->cli, status, answer));
             return status < 0 || status == 503 ? CLI_UNAVAILABLE : CLI_FAILED;
@@ -239,18 +240,27 @@ static int remove_all(struct survey *s, bool force, bool yes)
                     stderr);
         return CLI_UNAVAILABLE;
     }
-    if (!yes && !s->cli->json && isatty(STDIN_FILENO) == 1) {
+    /* Each host removes only what its listing has, so a later orphan stays. */
+    char orphans[COUNT_TEXT];
+    change_auto_t c = {.cli = s->cli, .yes = yes};
+    if (change_has_person(&c) && !s->cli->json) {
         print_rows(s->rows);
     }
-    int rv = cli_confirm_loss(yes, "All hosts delete the image data to which no image refers. "
-                                   "`tessera orphans --recover` would make images of it instead.");
+    change_question(&c, CHANGE_ASKS_PERSON,
+                    "All hosts delete the image data to which no image refers, including %s. "
+                    "`tessera orphans --recover` would make images of it instead.",
+                    str_count(orphans, (int64_t)json_object_size(s->orphans), "orphan"));
+    int rv = change_ask(&c);
     if (rv != CLI_OK || (rv = remove_listed(s)) != CLI_OK) {
         return rv;
     }
     print_removed(s);
     (void)snprintf(path, sizeof(path), "/v1/orphans?hosts=%s",
                    s->absent.size > 0 ? s->absent.data : "");
-    return cli_call(s->cli, "DELETE", path, NULL, NULL);
+    return change_send(
+        s->cli,
+        &(struct change_request){"the rest of the data", NULL, "removed", "DELETE", path, NULL},
+        NULL);
 }
 
 /* --- recovering ----------------------------------------------------------------------------- */

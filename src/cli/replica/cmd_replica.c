@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/image/image_change.h"
 #include "cli/replica/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
@@ -114,9 +115,21 @@ static void warn_single(struct cli *cli, const char *id)
     }
 }
 
+static int set_replicas(struct change *c, json_t *image)
+{
+    const json_t *body = c->arg;
+    const char *id = json_str_or(image, "id", "");
+    char path[128];
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/replicas", id);
+    int rv = change_call(c, "PUT", path, body, NULL);
+    if (rv == CLI_OK && json_int(body, "replicas", 0) == 1) {
+        warn_single(c->cli, id);
+    }
+    return rv;
+}
+
 int cmd_image_set_replicas(struct cli *cli)
 {
-    char_auto_t *path = NULL;
     int64_t number = 0;
     if (cli->argc != 2) {
         return CLI_USAGE;
@@ -130,18 +143,9 @@ int cmd_image_set_replicas(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cli_take_image(cli);
-    if (rv != CLI_OK) {
-        return rv;
-    }
-    tsr_assert(asprintf(&path, "/v1/images/%s/replicas", cli->argv[0]) >= 0);
     json_auto_t *body =
         json_pack("{s:o}", "replicas", reset ? json_null() : json_integer((json_int_t)number));
-    rv = cli_call(cli, "PUT", path, body, NULL);
-    if (rv == CLI_OK && number == 1) {
-        warn_single(cli, cli->argv[0]);
-    }
-    return rv;
+    return image_change_one(cli, "changed", set_replicas, body);
 }
 
 /* --- replica list --------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/change.h"
 #include "cli/cli.h"
 #include "cli/disk/commands.h"
 #include "cli/replica/commands.h"
@@ -58,7 +59,8 @@ int cmd_scrub_start(struct cli *cli)
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cli_call(cli, "POST", "/v1/scrub", NULL, NULL);
+    rv = change_send(
+        cli, &(struct change_request){"the scrub", NULL, "begun", "POST", "/v1/scrub", NULL}, NULL);
     if (rv == CLI_OK && !cli->quiet && !cli->json) {
         tell_who_scrubs(cli);
     }

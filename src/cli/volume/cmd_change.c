@@ -4,7 +4,7 @@
 
 #include "agents/volume/connector.h"
 #include "agents/volume/host.h"
-#include "cli/terminal/confirm.h"
+#include "cli/change.h"
 #include "cli/volume/commands.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
@@ -139,26 +139,51 @@ static void report_stall(const struct volume_host *h, const char *id, char outpu
     }
 }
 
+struct retirement {
+    const char *config;
+    char id[UUID_TEXT + 1];
+};
+
+/* The host is closed again before the question, so that its timer can go on meanwhile. */
+static int select_volume(struct change *c)
+{
+    struct retirement *r = c->arg;
+    struct volume_host h;
+    struct err err = {0};
+    const struct volume *v =
+        begin(&h, c->cli, r->config, &err) == 0 ? choose(&h, c->cli->argv[0], &err) : NULL;
+    if (v == NULL) {
+        return end(c->cli, &h, err.code, &err);
+    }
+    (void)str_copy(r->id, sizeof(r->id), v->id);
+    change_add(c, v->id, NULL, NULL, "volume %s", v->id);
+    change_question(c, CHANGE_ASKS_PERSON,
+                    "The data of volume %s at %s moves to the other disks of this host, and the "
+                    "volume is deleted.",
+                    v->id, v->dir);
+    host_close(&h);
+    return CLI_OK;
+}
+
 int cmd_volume_retire(struct cli *cli)
 {
     const char *config = cli_option(cli, "--config");
-    bool accept_loss = cli_flag(cli, "--accept-data-loss"), yes = cli_flag(cli, "--yes");
-    char id[UUID_TEXT + 1], output[ERR_MSG_SIZE] = "";
+    static const struct change_verb verb = {.done = "retired", .select = select_volume};
+    bool accept_loss = cli_flag(cli, "--accept-data-loss");
+    struct retirement r = {.config = config};
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &r, .yes = cli_flag(cli, "--yes")};
+    const char *id = r.id;
+    char output[ERR_MSG_SIZE] = "";
     struct volume_host h;
     struct err err = {0};
-    if (cli->argc != 1) {
-        return CLI_USAGE;
+    int code = cli->argc == 1 ? change_agree(&c) : CLI_USAGE;
+    if (code != CLI_OK || change_count(&c) == 0) {
+        return code != CLI_OK ? code : CLI_REFUSED;
     }
-    int answer = cli_confirm_loss(
-        yes, "The volume's data moves to the other disks of this host, and the volume is deleted.");
-    if (answer != CLI_OK) {
-        return answer;
-    }
-    struct volume *v = begin(&h, cli, config, &err) == 0 ? choose(&h, cli->argv[0], &err) : NULL;
+    struct volume *v = begin(&h, cli, config, &err) == 0 ? choose(&h, id, &err) : NULL;
     if (v == NULL || volume_retire(&h, v, accept_loss, &err) != 0) {
         return end(cli, &h, err.code, &err);
     }
-    (void)str_copy(id, sizeof(id), v->id);
     interrupt_say("the drain goes on, and the timer deletes the volume after it");
     int rv = follow_retirement(&h, id, &err);
     if (rv == TSR_EAGAIN) {

@@ -135,6 +135,9 @@ void login_close(struct login *l)
     l->about = NULL;
 }
 
+/* Keystone answers a good password with a receipt if the user's rules ask for more. */
+static const char second_factor[] = "the password is right, but the account needs a second factor";
+
 int login_take_reply(struct login *l, const struct http_client_reply *reply, struct err *err)
 {
     char token[LOGIN_TOKEN];
@@ -142,7 +145,9 @@ int login_take_reply(struct login *l, const struct http_client_reply *reply, str
         reply->body.size > 0 ? json_parse(reply->body.data, reply->body.size) : NULL;
     int rv = 0;
     l->status = reply->status;
-    if (l->status >= 300) {
+    if (l->status == 401 && json_obj(answer, "receipt") != NULL) {
+        rv = err_set(err, TSR_EFORBIDDEN, "%s", second_factor);
+    } else if (l->status >= 300) {
         rv = err_set(
             err, TSR_EFORBIDDEN, "%s",
             json_str_or(json_obj(answer, "error"), "message", "the service refused the login"));
@@ -344,6 +349,25 @@ static bool has_proxy(void)
     return found;
 }
 
+/* Keystone gives all refusals one status, so only its words tell them apart. */
+static const char *refusal_advice(const char *message)
+{
+    if (strcmp(message, second_factor) == 0 ||
+        strstr(message, "Insufficient auth methods") != NULL) {
+        return "this command cannot ask for a second factor. Log in with an application "
+               "credential, or with a token";
+    }
+    if (strstr(message, "password is expired") != NULL) {
+        return "change the password first, in your cloud's dashboard or through its administrator";
+    }
+    if (strstr(message, "account is locked") != NULL ||
+        strstr(message, "account is disabled") != NULL) {
+        return "ask an administrator of the identity service to open the account";
+    }
+    return "check the user, the password and the project of your login (OS_* variables, or "
+           "clouds.yaml)";
+}
+
 const char *login_advice(int status, const char *message)
 {
     if (status == TSR_EUNAUTHORIZED) {
@@ -363,8 +387,7 @@ const char *login_advice(int status, const char *message)
                      "name another one there.";
     }
     if (status == 401) {
-        return "check the user, the password and the project of your login (OS_* variables, or "
-               "clouds.yaml)";
+        return refusal_advice(message);
     }
     if (status == 300 || status == 404) {
         return "OS_AUTH_URL must name an identity service, like https://HOST:9292/identity/v3";

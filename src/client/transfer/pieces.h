@@ -48,13 +48,14 @@ struct pieces {
 };
 
 enum pieces_found { PIECES_FOUND, PIECES_NONE, PIECES_NOT_TAKEN, PIECES_NO_ANSWER };
-/* Looks for an unfinished upload of this file. @image: {"name", "disk_format", "container_format"},
- * as a new image would have them. PIECES_FOUND: the ids of upload and image are set;
- * PIECES_NOT_TAKEN: the service does not accept pieces; PIECES_NO_ANSWER: nobody can tell, and the
- * observer knows why. */
+/* Looks for an unfinished upload of this file. Its image must be exactly as the fields @image would
+ * make a new one, or else be p->image if that is set. PIECES_FOUND: the ids of upload and image are
+ * set; PIECES_NOT_TAKEN: the service does not accept pieces; PIECES_NO_ANSWER: nobody can tell, and
+ * the observer knows why. */
 enum pieces_found pieces_find(struct pieces *p, const json_t *image);
-/* Whether the image @have is as a command would make it that asks for the fields @want. */
-bool pieces_image_has_fields(const json_t *have, const json_t *want);
+/* Asks for the unfinished uploads of the project @owner, or with NULL of the caller's. Returns as
+ * connection_try. */
+int pieces_list_uploads(struct connection *conn, const char *owner, json_t **answer_out);
 /* Makes p->sums those of pieces of this size, by chunks unless @chunk_bytes is 0. Tells the reason
  * for a failure, once. */
 int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes);

@@ -6,50 +6,43 @@
 #include <string.h>
 
 #include "client/transfer/pieces.h"
+#include "tessera/base/need.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/metadata.h"
 #include "tessera/client/observer.h"
 #include "tessera/client/pieces_protocol.h"
 
-static bool has_tag(const json_t *image, const json_t *tag)
+/* What a command has asked for when it made @image. The service fills in what it leaves out. */
+static json_t *wishes_of(const json_t *image)
 {
-    const json_t *tags = json_arr(image, "tags");
-    for (size_t i = 0; i < json_array_size(tags); i++) {
-        if (json_equal(json_array_get(tags, i), tag)) {
-            return true;
-        }
-    }
-    return false;
+    json_t *wishes = metadata_of(image, NULL);
+    json_auto_t *usual = tsr_need(json_pack("{s:s,s:b,s:i,s:i}", "visibility", "shared",
+                                            "os_hidden", false, "min_disk", 0, "min_ram", 0));
+    (void)json_object_update_missing(wishes, usual);
+    (void)json_object_del(wishes, "owner"); /* the list has the uploads of only one */
+    return wishes;
 }
 
-/* An upload that was begun with --public is not continued by a command without it. */
-bool pieces_image_has_fields(const json_t *have, const json_t *want)
-{
-    const char *key, *visibility = json_str_or(have, "visibility", "");
-    json_t *value;
-    size_t i;
-    bool same = json_str(want, "visibility") != NULL ||
-                (strcmp(visibility, "public") != 0 && strcmp(visibility, "community") != 0);
-    json_object_foreach((json_t *)(uintptr_t)want, key, value)
-    {
-        same = same && (json_is_array(value) || json_equal(json_object_get(have, key), value));
-    }
-    json_array_foreach(json_arr(want, "tags"), i, value)
-    {
-        same = same && has_tag(have, value);
-    }
-    return same;
-}
+enum likeness { UNRELATED, SAME_NAME, SAME_WISHES };
 
-/* Whether the image is as this command would make it. */
-static bool image_fits(struct pieces *p, const char *id, const json_t *image)
+/* A user who has left out a wrong option must not get an image that still has its value. */
+static enum likeness compare_image(struct pieces *p, const char *id, const json_t *wanted)
 {
     char path[128];
-    json_t *have = NULL;
+    json_auto_t *have = NULL;
+    if (p->image[0] != '\0') {
+        return strcmp(p->image, id) == 0 ? SAME_WISHES : UNRELATED;
+    }
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    bool fits = connection_try(p->conn, "GET", path, NULL, &have) == 200 &&
-                pieces_image_has_fields(have, image);
-    json_decref(have);
-    return fits;
+    if (connection_try(p->conn, "GET", path, NULL, &have) != 200 ||
+        strcmp(json_str_or(have, "name", ""), json_str_or(wanted, "name", "")) != 0 ||
+        strcmp(json_str_or(have, "owner", ""),
+               json_str_or(wanted, "owner", json_str_or(have, "owner", ""))) != 0) {
+        return UNRELATED;
+    }
+    json_auto_t *theirs = wishes_of(have), *ours = wishes_of(wanted);
+    return json_equal(theirs, ours) ? SAME_WISHES : SAME_NAME;
 }
 
 /* Compares every piece that has arrived. Older versions give an upload no fingerprint, and then
@@ -79,10 +72,11 @@ static bool upload_fits(struct pieces *p, const json_t *upload)
 /* The user may wonder about two images of one name. */
 static void tell_other(const char *image)
 {
-    observer_tell(NOTICE_REMARK,
-                  "image %s has the same name, and an unfinished upload of other data. If nobody "
-                  "continues that, the hosts delete both within a day",
-                  image);
+    observer_tell(
+        NOTICE_REMARK,
+        "image %s has the same name, and an unfinished upload with other data or options. "
+        "If nobody continues that, the hosts delete both within a day",
+        image);
 }
 
 static bool find_among(struct pieces *p, const json_t *uploads, const json_t *image)
@@ -93,10 +87,13 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
     json_array_foreach(uploads, i, upload)
     {
         const char *id = json_str_or(upload, "id", ""), *into = json_str_or(upload, "image", "");
-        if (json_bool(upload, "stage", false) || !image_fits(p, into, image)) {
+        enum likeness likeness =
+            json_bool(upload, "stage", false) ? UNRELATED : compare_image(p, into, image);
+        if (likeness == UNRELATED) {
             continue;
         }
-        if (json_int(upload, "size", -1) == p->size && upload_fits(p, upload)) {
+        if (likeness == SAME_WISHES && json_int(upload, "size", -1) == p->size &&
+            upload_fits(p, upload)) {
             p->resumed = true;
             p->anonymous = json_str(upload, "fingerprint") == NULL;
             (void)str_copy(p->id, sizeof(p->id), id);
@@ -105,16 +102,26 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
         }
         (void)str_copy(other, sizeof(other), into);
     }
-    if (other[0] != '\0' && !p->hash_failed) {
+    /* The command for an export names its own leftovers. */
+    if (other[0] != '\0' && !p->hash_failed && p->image[0] == '\0' && !p->verified) {
         tell_other(other);
     }
     return false;
 }
 
+int pieces_list_uploads(struct connection *conn, const char *owner, json_t **answer_out)
+{
+    char_auto_t *encoded = connection_encode(owner != NULL ? owner : "");
+    json_auto_t *path =
+        tsr_need(json_sprintf("/v1/uploads%s%s", owner != NULL ? "?owner=" : "", encoded));
+    return connection_try_with(conn, RETRY_ELECTION, "GET", json_string_value(path), NULL,
+                               answer_out);
+}
+
 enum pieces_found pieces_find(struct pieces *p, const json_t *image)
 {
     json_t *answer = NULL;
-    int status = connection_try_with(p->conn, RETRY_ELECTION, "GET", "/v1/uploads", NULL, &answer);
+    int status = pieces_list_uploads(p->conn, json_str(image, "owner"), &answer);
     const json_t *uploads = json_arr(answer, "uploads");
     enum pieces_found found = PIECES_NOT_TAKEN;
     if (status == 200 && uploads != NULL) {

@@ -20,7 +20,7 @@ def add(client, name, kib, **fields):
 def asked(shell, line, answer, meanwhile=lambda: None):
     """Runs it at a terminal, and returns the question."""
     keyboard, terminal = pty.openpty()
-    with subprocess.Popen(line.split(), env=shell.environment, stdin=terminal, stdout=subprocess.PIPE) as command:
+    with subprocess.Popen(line.split(), env=shell.environment, stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as command:
         question = b""
         while b"[y/N]" not in question and (more := command.stdout.read1()):
             question += more
@@ -54,7 +54,8 @@ def mistakes(admin, verb):
 def deleting(results, admin, user, client):
     before = admin.names("--all")
     mistakes(admin, "delete")
-    admin("tessera image delete --older-than 1h --yes; tessera image delete base --dry-run")
+    admin("tessera image delete --older-than 1h --yes")
+    user("tessera image delete base --dry-run")
     for first, second in (("backup", "snapshot"), ("snapshot", "backup")):
         admin(f"tessera image delete --all --property image_type={first} --property image_type={second} --yes")
     results.equal("a property may be given twice with one value", admin.names("--all" + " --property image_type=backup" * 2), ["nightly"])

@@ -75,7 +75,7 @@ def drains(results):
     drain = {"/v1/hosts/host3/drain": [(200, DRAIN), (200, DRAIN), GONE], "/v1/jobs": [(200, {"jobs": []})]}
     code, _, err = run({**drain, "/v1/hosts": [hosts("host1", "host2", "host3"), hosts("host1", "host2")]}, "drain", "host3", "--yes")
     results.check("a drained host is removed", code == 3 and "host host3 was removed from the cluster" in err and "no host named" not in err, err)
-    drain["/v1/hosts/store3/drain"] = [(200, {**DRAIN, "host": "store3", "may_stop": True})]
+    drain["/v1/hosts/store3/drain"] = [(200, {**DRAIN, "host": "store3", "empty": True, "may_stop": True})]
     code, out, err = run({**drain, "/v1/hosts": [hosts("host1", "host2", "host3"), hosts("host1", "host2", "store3")]}, "drain", "host3", "--yes")
     results.check("a drained host is renamed", code == 0 and "Host store3 may be switched off" in out, out + err)
 

@@ -114,7 +114,7 @@ def damaged_exports(results, tessera, client):
     poke(export.data, 5)
     export.record.update(status="deactivated", protected=True)
     export.write()
-    export.check_mended(results, "an import that ended after the data")
+    results.equal("an import changes no image that another one has finished", (export.run()[0], export.shown()["status"]), (3, "active"))
 
 
 def changes_while_sent(results, tessera, client):

@@ -95,7 +95,7 @@ def passwords(root, admin, alice, results):
 
 
 def remove(root, results):
-    root.run("user", "delete", "", "--yes", code=3, says="no user")
+    root.run("user", "delete", "", "--yes", code=2, says="empty")
     root.run("user", "delete", "alice", code=2, says="--yes")
     root.run("user", "delete", "alice", "--yes")
     root.run("project", "delete", PROJECT, "--yes", code=3, says="still owns 1 image")

@@ -39,7 +39,12 @@ def declined(shell, line):
     done = shell.run(line, stdin=terminal)
     os.close(keyboard)
     os.close(terminal)
-    return done.stdout
+    return done.stdout + done.stderr
+
+
+def id_of(shell, name):
+    """An administrator changes a tenant's image only by its id."""
+    return shell.fields(name, "id")[0]
 
 
 def known(results, admin):
@@ -48,7 +53,8 @@ def known(results, admin):
     servers = json.loads(admin("tessera image servers renamed --json"))
     results.equal("a shelved server uses its snapshots", [(s["name"], s["uses_as"]) for s in servers], [("erp", "shelved disk")])
     results.check("a kernel names its image", "with-kernel" in admin.run("tessera image servers kernel").stderr)
-    for words in ("servers running", "delete running", "delete --kind snapshot", "delete running --dry-run 2>&1"):
+    running = id_of(admin, "running")
+    for words in ("servers running", f"delete {running}", "delete --kind snapshot", f"delete {running} --dry-run"):
         said = declined(admin, f"tessera image {words}")
         results.check(f"`{words}` names the server, as text", "web" in said and "\x1b" not in said)
 
@@ -125,14 +131,14 @@ def unknown(results, admin, nova):
         nova.fault = fault
         for words in ("list --unused", "delete --unused --yes", "purge --unused --yes", "servers idle"):
             admin.refused(f"tessera image {words}", code, reason)
-    results.check("a question says that it does not know", "unknown which" in declined(admin, "tessera image delete idle"))
+    results.check("a question says that it does not know", "unknown which" in declined(admin, f"tessera image delete {id_of(admin, 'idle')}"))
     results.equal("nothing was deleted", admin.names(), before)
     nova.fault = lambda path: None
 
 
 def scripts(results, admin, nova):
     nova.asked.clear()
-    for words, advice in (("running", "`tessera image servers"), ("--name running", "The filter --unused")):
+    for words, advice in ((id_of(admin, "running"), "`tessera image servers"), ("--name running", "The filter --unused")):
         said = admin.run(f"tessera image delete {words} --dry-run").stderr
         results.check(f"a script's dry run of `{words}` says what would ask Nova", f"not asked which images are in use. {advice}" in said, said)
     nova.fault = lambda path: "east" in path and nova.closed.wait()
@@ -152,8 +158,9 @@ def doubts(results, admin, nova):
         said = admin.run("tessera image delete --kind snapshot --dry-run").stderr
         results.equal(f"only a 404 that is not Nova's gets a warning: {fault}", "if it was renamed" in said, warns)
     nova.fault = lambda path: None
-    admin("tessera image set with-kernel --name the-nightly-backup-of-a-server-with-a-kernel")
-    admin("tessera image delete the-nightly-backup-of-a-server-with-a-kernel --yes")
+    image = id_of(admin, "with-kernel")
+    admin(f"tessera image set {image} --name the-nightly-backup-of-a-server-with-a-kernel")
+    admin(f"tessera image delete {image} --yes")
     results.equal("an image that can be undeleted keeps its kernel in use", admin.names("--unused"), ["idle", "nightly"])
     created = json.loads(admin("tessera image list --deleted --json"))
     shown = admin("COLUMNS=80 tessera image list --deleted")
@@ -169,7 +176,7 @@ def hidden_kernels(results, admin, nova):
         del server[f"OS-EXT-SRV-ATTR:{part}_id"]
         for words in ("list --unused", "delete --unused --yes", "servers lone"):
             admin.refused(f"tessera image {words}", 3, "unknown whether lone")
-        results.check("a question says that it does not know", "unknown whether" in declined(admin, "tessera image delete lone"))
+        results.check("a question says that it does not know", "unknown whether" in declined(admin, f"tessera image delete {id_of(admin, 'lone')}"))
         results.equal("a filter for other images still works", admin.names("--unused --kind backup"), ["nightly"])
         admin("tessera image delete lone")
         admin.refused("tessera image purge --unused --yes", 3, "unknown whether lone")
@@ -199,7 +206,7 @@ def body(cluster, results):
         plain("tessera config set delete_delay 1d")
         stock(client, nova)
         plain.refused("tessera image delete --unused --yes", 3, "no compute service")
-        results.check("without a Nova, questions do not mention it", "Nova" not in declined(plain, "tessera image delete idle 2>&1"))
+        results.check("without a Nova, questions do not mention it", "Nova" not in declined(plain, f"tessera image delete {id_of(plain, 'idle')}"))
         local = f"tessera --socket {host['admin_socket']} image delete"
         plain.refused(f"{local} --unused --yes", 3, "login")
         results.check("at the socket they say that it was not asked", "Nova was not asked" in declined(plain, f"{local} idle"))

@@ -32,7 +32,7 @@ def first_hour(results, ann, bob):
     bob.types("Accept a")
     results.equal("it is accepted", (bob.names(), bob.names("--pending")), (["debian-13"], []))
     results.check("the owner sees that", ": accepted" in ann("tessera image show debian-13"))
-    bob.refused("tessera image set debian-13 --name mine", 3, "403")
+    bob.refused("tessera image set debian-13 --name mine", 3, "use its ID")
     ann.types("Withdraw")
     bob.refused("tessera image download debian-13", 3, "deactivated")
     ann.types("Restore access")
@@ -75,7 +75,7 @@ def mistakes(results, ann):
                                ("upload debian.qcow2 --public", 3, "publicize"), ("set rescue --public --private", 2, "exclude"),
                                ("set rescue --min-disk lots", 2, "size"), ("set rescue --property visibility=public", 2, "not a property"),
                                ("unset rescue --tag ..", 2, "cannot be a tag"), ("delete rescue resque", 3, "resque"),
-                               ("link rescue --for 5000", 2, "duration"), ("link rescue --for 400d", 3, "365"), ("unlink rescue ''", 3, "no such")):
+                               ("link rescue --for 5000", 2, "duration"), ("link rescue --for 400d", 3, "365"), ("unlink rescue f00", 3, "no such")):
         ann.refused(f"tessera image {line}", code, reason)
     ann.refused("tessera image list --status broken", 2, "queued")
     ann.refused('tessera image unshare rescue "$PROJECT"', 3, "It keeps them")
@@ -127,12 +127,13 @@ def lists(cluster, results, ann):
 def advice(cluster, results, admin, ann, bob):
     remedy.follow(cluster, results, "Use its ID, which its users", ann.refused("tessera image share rescue partners", 3, "Use its ID"), "host1")
     remedy.follow(cluster, results, "image cannot be shared. First run", ann.refused('tessera image share rescue "$PROJECT"', 3, "private"), "host1")
-    admin("tessera image share rescue partners")
+    rescue, = ann.fields("rescue", "id")
+    admin(f"tessera image share {rescue} partners")
     bob("tessera image accept rescue")
     results.equal("an administrator shares by name", bob.names(), ["rescue"])
-    admin.refused("tessera image share rescue nobody", 3, "no project")
+    admin.refused(f"tessera image share {rescue} nobody", 3, "no project")
     results.equal("only an unchecked ID gets a note",
-                  ["cannot check" in user.run(f"tessera image share rescue {ann.environment['PROJECT']}").stderr for user in (ann, admin)], [True, False])
+                  ["cannot check" in user.run(f"tessera image share {rescue} {ann.environment['PROJECT']}").stderr for user in (ann, admin)], [True, False])
     admin.refused("tessera user revoke bob --project demo", 3, "not granted the role member on project demo")
 
 

@@ -99,7 +99,9 @@ def takes_a_promotion_back(_site, results):
             results.check(f"{what} lets it go on", typed(answer, *words).returncode == 0 and not is_own())
             promote()
         code, _, said = mirror.run("--adopt")
-        results.check("a script is warned, and goes on", code == 0 and "takes the promotion back" in said and not is_own(), said)
+        results.check("a script needs --yes", code == 2 and "add --yes" in said and is_own(), said)
+        code, _, said = mirror.run("--adopt", "--yes")
+        results.check("with which it is warned, and goes on", code == 0 and "takes the promotion back" in said and not is_own(), said)
         promote()
         for code, _, said in (follow(west, east).run("--adopt", "--promote"), mirror.run("--adopt")):
             results.check("the way back in its right order gets no warning", code == 0 and "promotion back" not in said, said)

@@ -34,7 +34,8 @@ static void the_cost_follows_the_majority_that_is_left(void **state)
         {"VVVVv", true, true, "one voter less"},
         {"VVVvv", true, true, "no quorum without"},
         {"SVVV", true, false, "cannot read"},
-        {"VVV", false, false, "may be the newest"},
+        {"VVV", false, true, "may be the newest"},
+        {"SVVV", false, false, "may be the newest"},
     };
     for (size_t i = 0; i < array_len(cases); i++) {
         json_t *status = status_of(cases[i].hosts, cases[i].ready);

@@ -8,6 +8,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/client/connection.h"
+#include "tessera/client/namespace.h"
 
 /* --- comparing ------------------------------------------------------------------------------ */
 
@@ -86,25 +87,6 @@ static int read_one(struct site_link *link, const char *path, json_t **out, stru
     return status == 200 || status == 404 ? 0 : status < 0 ? status : TSR_EINVAL;
 }
 
-/* Removes it even if it is protected. */
-static int remove_one(struct site_link *to, const char *path, const json_t *was, struct err *err)
-{
-    int status = 200;
-    if (json_bool(was, "protected", false)) {
-        json_auto_t *body = json_pack("{s:s,s:b}", "namespace", json_str_or(was, "namespace", ""),
-                                      "protected", false);
-        status = site_call(to, "PUT", path, body, NULL, err);
-    }
-    status = status == 200 ? site_call(to, "DELETE", path, NULL, NULL, err) : status;
-    return status == 204 ? 0 : status < 0 ? status : TSR_EINVAL;
-}
-
-static int create_one(struct site_link *to, const json_t *what, struct err *err)
-{
-    int status = site_call(to, "POST", "/v2/metadefs/namespaces", what, NULL, err);
-    return status == 201 ? 0 : status < 0 ? status : TSR_EINVAL;
-}
-
 static int bring(struct worker *w, const char *name, bool dry_run, enum step *step_out,
                  struct err *err)
 {
@@ -142,13 +124,10 @@ static int bring(struct worker *w, const char *name, bool dry_run, enum step *st
     if (dry_run || *step_out == STEP_KEPT) {
         return 0;
     }
-    if (*step_out == STEP_CHANGED) {
-        rv = remove_one(&w->target, path, there, err);
-        if (rv != 0) {
-            return rv;
-        }
-    }
-    return create_one(&w->target, want, err);
+    int status = *step_out == STEP_CHANGED
+                     ? namespace_replace(&w->target, there, want, err)
+                     : site_call(&w->target, "POST", NAMESPACE_PATH, want, NULL, err);
+    return status == 201 ? 0 : status < 0 ? status : TSR_EINVAL;
 }
 
 /* --- all ------------------------------------------------------------------------------------ */

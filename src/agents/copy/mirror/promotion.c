@@ -5,6 +5,7 @@
 #include "agents/copy/migrate/lost_data.h"
 #include "agents/copy/migrate/state.h"
 #include "agents/copy/mirror/mirror.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/observer.h"
 #include "tessera/client/retry.h"
 #include "tessera/model/image_status.h"
@@ -164,6 +165,9 @@ int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, st
         if (!is_returning(history, mark) && !json_bool(told, cluster, false)) {
             json_set_bool(told, cluster, true);
             rv = begin_failover(here, cluster, &until_ms, err);
+        }
+        if (rv == 0 && interrupt_came()) {
+            rv = err_set(err, TSR_ECANCELED, "interrupted. Run the same command again to continue");
         }
         if (rv == 0) {
             rv = promote_one(here, faults, mark, *out, err);

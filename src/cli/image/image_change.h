@@ -1,0 +1,26 @@
+/* The steps of cli/change.h that the verbs for images share. A thing's key is the image's id. */
+#ifndef CLI_IMAGE_IMAGE_CHANGE_H
+#define CLI_IMAGE_IMAGE_CHANGE_H
+
+#include "cli/change.h"
+#include "cli/image/lookup.h"
+
+/* What a yes for @image depends on: its status, its size, and all that users can set. A new
+ * reference. */
+json_t *image_change_facts(const json_t *image);
+void image_change_add(struct change *c, json_t *image);
+
+/* These select the images that the operands name, or deleted ones. They fail if one is not found,
+ * so that a mistyped name changes nothing. The second selection goes by the ids that were shown. */
+int image_change_select(struct change *c, enum lookup_purpose purpose);
+int image_change_select_deleted(struct change *c);
+
+/* Changes the one image that the first operand names. @act gets its record. */
+int image_change_one(struct cli *cli, const char *done, int (*act)(struct change *c, json_t *image),
+                     void *arg);
+
+/* With --json, prints {id, name} of each image that was changed, or for a dry run the records that
+ * are selected. */
+void image_change_print_done(struct change *c);
+
+#endif

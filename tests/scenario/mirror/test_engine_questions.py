@@ -1,0 +1,82 @@
+"""The questions of `migrate glance --delete`, `mirror promote --all` and `mirror --adopt`: what they name, and what a no and a yes cover."""
+import json
+import os
+
+import lib
+from lib import mirrors, questions, remedy
+
+
+def answer(cluster, words, reply, meanwhile=lambda: None, config=""):
+    return questions.answer(["--socket", cluster.host("host1")["admin_socket"], *words.split()], reply, meanwhile,
+                            env={"PATH": os.environ["PATH"], "HOME": cluster.dir, "OS_CLIENT_CONFIG_FILE": config})
+
+
+def administrator_of(source):
+    """A clouds.yaml whose cloud `source` may read everything."""
+    rc, path = source.rc("admin"), os.path.join(source.dir, "clouds.yaml")
+    auth = {"auth_url": rc["OS_AUTH_URL"], "username": rc["OS_USERNAME"], "password": rc["OS_PASSWORD"], "project_name": rc["OS_PROJECT_NAME"],
+            "user_domain_name": "Default", "project_domain_name": "Default"}
+    with open(path, "w", encoding="utf-8") as f:
+        json.dump({"clouds": {"source": {"cacert": rc["OS_CACERT"], "auth": auth}}}, f)
+    return path
+
+
+def migration(results, glance, target, there, here):
+    def exist(*images):
+        return [here.show(image).status == 200 for image in images]
+
+    def pairs():
+        return here.call("GET", "/v1/project-pairs").json()
+
+    words, config = "migrate glance --from source --delete", administrator_of(glance)
+    first, second, public = (mirrors.upload(there, name, b"data", visibility="public") for name in ("first", "second", "public"))
+    talk = answer(target, words, "n", config=config)
+    results.equal("with nothing to delete, it copies without a question", (talk.code, talk.question, exist(first, second)), (0, "", [True, True]))
+
+    there.delete(first)
+    glance.tessera("host1", "image", "set", public, "--private")
+    glance.tessera("host1", "project", "create", "newcomers")
+    late, before = mirrors.upload(there, "late", b"data"), pairs()
+    talk = answer(target, words, "n", config=config)
+    results.check("the question names the image", first in talk.question, str(talk))
+    results.equal("a no deletes, copies and pairs nothing", (talk.code, exist(first, late), pairs()), (3, [True, False], before))
+    results.check("but access is closed, and it says so", here.show(public).json()["visibility"] == "private" and "closed" in talk.later, talk.later)
+
+    talk = answer(target, words, "y", lambda: there.delete(second), config)
+    results.equal("a yes deletes only what was shown", exist(first, second, late), [False, True, True])
+    results.check("and says what went", f"({first}) was deleted" in talk.output, talk.output)
+
+
+def promotion(results, east, west, there, here):
+    def copies():
+        return {mark["id"] for mark in west.tessera("host1", "mirror", "list")["images"]}
+
+    def arrives():
+        late.append(mirrors.upload(there, "later", b"data", tags=["mirrored"]))
+        assert mirror.run("--tag", "mirrored")[0] == 0
+
+    mirror, late = mirrors.Mirror(east, west, east.host("host1")["api_url"]), []
+    shown = mirrors.upload(there, "shown", b"data", tags=["mirrored"])
+    assert mirror.run("--tag", "mirrored")[0] == 0
+    talk = answer(west, "mirror promote --all", "n")
+    results.equal("the question names the source, and a no promotes nothing", (talk.code, mirror.url in talk.question, copies()), (3, True, {shown}))
+    talk = answer(west, "mirror promote --all", "y", arrives)
+    results.equal("a yes leaves a later copy, and names it", (copies(), late[0] in talk.later), (set(late), True))
+
+    remedy.on(west, "host1", "image", "set", shown, "--name", "changed")
+    code, _, said = mirror.run("--adopt")
+    results.check("a script does not take the promotion back", code == 2 and "add --yes" in said, said)
+    talk = answer(west, "mirror --from source --adopt", "n", config=mirror.config)
+    results.check("nor does a no", talk.code == 3 and shown in talk.question and "Nothing was changed" not in talk.later, str(talk))
+    results.equal("so the change made here stays", (here.show(shown).json()["name"], shown in copies()), ("changed", False))
+
+
+def body(source, results):
+    with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
+        migration(results, source, target, there, here)
+    with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
+        promotion(results, source, target, there, here)
+
+
+if __name__ == "__main__":
+    raise SystemExit(lib.run_test("engine_questions", body, hosts=1))

@@ -15,8 +15,6 @@
 /* Each refusal means that another change of the image has succeeded. A distant host can lose every
  * time, and its last attempt goes without guards, so that the request itself does not fail. */
 enum { GUARDED_ATTEMPTS = 250 };
-/* The last byte of an id counts the attempts of the command's maker. */
-enum { ATTEMPT_BYTE = COMMAND_ID_SIZE - 2 };
 
 struct amended {
     struct meta_submit attempt;
@@ -31,24 +29,6 @@ json_t *meta_guard(const char *image_id, int64_t version)
 {
     return json_pack("{s:s, s:s, s:I, s:b}", "op", "image.update", "id", image_id, "version",
                      (json_int_t)version, "guard", true);
-}
-
-bool meta_is_guard(const json_t *command)
-{
-    return json_bool(command, "guard", false);
-}
-
-bool amend_follow(struct meta_view *v, uint8_t id[COMMAND_ID_SIZE])
-{
-    uint8_t next[COMMAND_ID_SIZE];
-    struct kv_val value;
-    memcpy(next, id, sizeof(next));
-    next[ATTEMPT_BYTE]++;
-    if (kv_get(v->meta->kv, v->txn, DB_RESULT, kv_val_of(next, sizeof(next)), &value) != 0) {
-        return false;
-    }
-    memcpy(id, next, sizeof(next));
-    return true;
 }
 
 /* The outcome of a repeated request may be that of a batch with other commands than the present

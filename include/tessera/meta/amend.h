@@ -19,6 +19,9 @@ enum { META_NO_VERSION = 0 };
 /* A command for a batch. It changes nothing, and is refused unless the image has @version. NULL:
  * out of memory. */
 json_t *meta_guard(const char *image_id, int64_t version);
-bool meta_is_guard(const json_t *command);
+static inline bool meta_is_guard(const json_t *command)
+{
+    return json_bool(command, "guard", false);
+}
 
 #endif

@@ -270,3 +270,16 @@ int meta_result_get(struct meta_view *v, const uint8_t id[COMMAND_ID_SIZE], cons
     *result = json_parse(record.text, record.size);
     return *result != NULL ? 0 : meta_report_damage(v->meta, DB_RESULT);
 }
+
+bool amend_follow(struct meta_view *v, uint8_t id[COMMAND_ID_SIZE])
+{
+    uint8_t next[COMMAND_ID_SIZE];
+    struct kv_val value;
+    memcpy(next, id, sizeof(next));
+    next[ATTEMPT_BYTE]++;
+    if (kv_get(v->meta->kv, v->txn, DB_RESULT, kv_val_of(next, sizeof(next)), &value) != 0) {
+        return false;
+    }
+    memcpy(id, next, sizeof(next));
+    return true;
+}

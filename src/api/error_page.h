@@ -8,8 +8,7 @@ enum error_form { ERROR_JSON, ERROR_HTML, ERROR_PLAIN };
 
 /* Choose as Glance does, from the request's headers Accept and User-Agent (NULL: not there). A
  * client that takes anything gets HTML: the `glance` command takes the number of the status from
- * that. Without one of the headers it is JSON: earlier versions of the `tessera` command send no
- * User-Agent, and read nothing else. */
+ * that. Without one of the headers it is JSON. */
 enum error_form error_page_form_of(const char *accept, const char *agent);
 
 /* Write the page and give its content type. @form is not ERROR_JSON. */

@@ -134,7 +134,6 @@ static void stored(struct meta_submit *submit, int status, json_t *result, const
     registration_free(g);
 }
 
-/* Older hosts apply these commands as they are, and never read the entry. */
 static json_t *store_command(const struct registration *g)
 {
     const char *kind = dir_kind_name(DIR_REGISTRATION);
@@ -342,7 +341,6 @@ static void register_service(struct api_req *r)
     change_catalog(r, false);
 }
 
-/* It has a route of its own, because an older host would ignore a new field, and register. */
 static void unregister_service(struct api_req *r)
 {
     change_catalog(r, true);

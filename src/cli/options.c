@@ -153,8 +153,8 @@ static void take_global(struct cli *cli, const struct cli_global *g)
     }
 }
 
-/* Version 0.2 takes its global options even from between another option and its value. Later ones
- * must not, because "--name --json" gives that name there. */
+/* These global options count even between another option and its value, so that "--name --help"
+ * renames nothing. The others do not, because "--name --json" gives that name. */
 static bool counts_anywhere(const struct cli_global *g)
 {
     static const char *const names[] = {"--version", "--help",    "-h", "--socket",

@@ -198,8 +198,8 @@ static void replica_verified(struct replica_verify *check, int status)
     verify_replica(b);
 }
 
-/* A guard, which names its walk, can wait for the check of the index. A takeover or an older leader
- * cannot, and nobody should wait for a check that fails. They get what the files say. */
+/* A guard, which names its walk, can wait for the check of the index. A takeover cannot, and nobody
+ * should wait for a check that fails. They get what the files say. */
 static bool answers_later(const struct cluster_op *op)
 {
     const struct chunks *chunks = op->c->o.chunks;

@@ -1,7 +1,7 @@
 /* What a host really has on its disk, for the leader's guards (placement/guard.h). Private to
  * cluster/; control loop.
  *
- * These are further forms of the method replica.check, so an older host answers the plain form:
+ * These are further forms of the method replica.check:
  *
  *   more: [manifest, ...]  checks `manifest` from chunk `from`, and then these, for about a second
  *       -> states: a letter for each one that is finished; next: the chunk at which to continue

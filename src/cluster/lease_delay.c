@@ -160,7 +160,7 @@ void lease_delay_report(struct cluster *c, json_t *report)
 
 /* --- the comparison ------------------------------------------------------------------------- */
 
-/* -1: no majority answers that host, or its release does not measure. */
+/* -1: no majority answers that host. */
 static int64_t round_trip_ms(struct cluster *c, uint64_t host)
 {
     return json_int(health_report(c, host)->json, round_trip_key, -1);

@@ -38,8 +38,8 @@ struct report_table_copy {
 };
 /* Returns the `known` for the next answer, as a new reference. */
 json_t *report_table_known(const struct report_table_copy *copy);
-/* Puts the whole table back into @answer, unless that has it anyway, as from an older leader. Rows
- * of earlier answers stay unchanged. False: @answer does not fit the copy, which is empty now. */
+/* Puts the whole table back into @answer, unless that has it anyway. Rows of earlier answers stay
+ * unchanged. False: @answer does not fit the copy, which is empty now. */
 bool report_table_decode(struct report_table_copy *copy, json_t *answer);
 void report_table_forget(struct report_table_copy *copy);
 

@@ -74,8 +74,7 @@ void cluster_submit_verdict(struct cluster *c, json_t *command, cluster_submit_c
 #endif
 }
 
-/* Older releases apply this command alike, and know a marked batch as routine. So a host can still
- * go back to one of them. */
+/* The mark makes it routine, so that it does not count as a change by a user. */
 json_t *cluster_mark_command(uint64_t host, const char *key, bool value)
 {
     json_t *update = json_pack("{s:s,s:I,s:{s:b}}", "op", "host.update", "id", (json_int_t)host,

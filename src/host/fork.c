@@ -119,9 +119,6 @@ static int make_commands(const struct local_host *h, struct meta_view *view, jso
     (void)json_array_append_new(commands, json_pack("{s:s,s:s,s:s,s:o}", "op", "dir.put", "kind",
                                                     dir_kind_name(DIR_GENERATION), "id", "current",
                                                     "value", lineage_json(own)));
-    if (!own->list[0].takeover) { /* otherwise the records explain all data */
-        (void)json_array_append_new(commands, generation_keep_data(own->list[0].at_us));
-    }
     rv = leave_hosts(h, view, commands);
     return rv == 0 && own->list[0].restored ? add_restore(h, view, commands) : rv;
 }
@@ -243,7 +240,7 @@ static const char *advise_start(const struct lineage *l, size_t count)
         return "That host had taken over, and does not rejoin by itself. Run `tessera host reset` "
                "on it before it serves clients, and then `tessera cluster join TOKEN`. To copy its "
                "images first, start it only while it can reach this cluster. It then gives up the "
-               "admin endpoint, unless it runs 0.8.0 or older, or other hosts have joined it. "
+               "admin endpoint, unless other hosts have joined it. "
                "Remove it if it is gone for good.";
     }
     if (g->restored || g->takeover) {

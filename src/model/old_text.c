@@ -9,91 +9,30 @@
 
 /* --- errors --------------------------------------------------------------------------------- */
 
-enum place { WHOLE, START, WITHIN };
-
-/* The first row that matches counts. */
+/* Glance names no reasons, and neither does a cache. The first row that matches counts. */
 static const struct {
     int http_status;
-    enum place place;
     const char *words;
     enum reason reason;
 } errors[] = {
-    {400, WHOLE, "The request body must be an object with a role.", REASON_UNKNOWN_REQUEST},
-    {400, WITHIN, "the request to join lacks secret", REASON_NO_SECRET},
-    {400, WITHIN, "does not have the checksum of X-Tessera-SHA256", REASON_PIECE_CHECKSUM},
-    {404, WHOLE, "The resource could not be found.", REASON_UNKNOWN_REQUEST},
-    {404, WHOLE, "no such method", REASON_UNKNOWN_REQUEST},
-    {409, WITHIN, "the verification was canceled", REASON_JOB_CANCELED},
-    {409, WITHIN, "is being uploaded in pieces (upload ", REASON_UPLOAD_EXISTS},
-    {413, WITHIN, " limit ", REASON_LIMIT},
-    {413, WITHIN, "", REASON_NO_ROOM},
-    {415, WITHIN, "an OVA", REASON_OVA},
-    {415, WITHIN, "one part of a vmdk", REASON_VMDK_PART},
-    {415, WITHIN, "metadata is missing", REASON_INCOMPLETE},
-    {415, WITHIN, "is cut off", REASON_INCOMPLETE},
-    {415, WITHIN, "ends inside", REASON_INCOMPLETE},
-    {415, WITHIN, "has no footer", REASON_INCOMPLETE},
-    {415, WITHIN, "failed safety checks", REASON_UNSAFE},
-    {415, WITHIN, "does not match", REASON_WRONG_FORMAT},
-    {503, START, "there is no leader at the moment", REASON_NO_LEADER},
-    {503, START, "the other hosts are still checking", REASON_CHECKING},
-    {503, WITHIN, "holds no data.", REASON_NEW_HOST},
-    {503, WITHIN, "not part of a cluster", REASON_NO_CLUSTER},
+    {413, " limit ", REASON_LIMIT},
+    {413, "", REASON_NO_ROOM},
+    {415, "failed safety checks", REASON_UNSAFE},
+    {415, "does not match", REASON_WRONG_FORMAT},
+    {503, "not part of a cluster", REASON_NO_CLUSTER},
 };
-
-static bool has_words(const char *message, enum place place, const char *words)
-{
-    if (place == WITHIN) {
-        return strstr(message, words) != NULL;
-    }
-    return place == START ? str_starts(message, words) : strcmp(message, words) == 0;
-}
 
 enum reason old_text_reason(int http_status, const char *message)
 {
     for (size_t i = 0; i < array_len(errors); i++) {
-        if (errors[i].http_status == http_status &&
-            has_words(message, errors[i].place, errors[i].words)) {
+        if (errors[i].http_status == http_status && strstr(message, errors[i].words) != NULL) {
             return errors[i].reason;
         }
     }
     return REASON_NONE;
 }
 
-bool old_text_upload(const char *message, char out[ERR_ID_SIZE])
-{
-    static const char before[] = "(upload ";
-    const char *at = strstr(message, before);
-    (void)snprintf(out, ERR_ID_SIZE, "%.*s", UUID_TEXT, at != NULL ? at + strlen(before) : "");
-    return uuid_valid(out);
-}
-
-/* --- warnings ------------------------------------------------------------------------------- */
-
-/* Returns what follows "host @name" at the start of @text, or NULL. */
-static const char *behind_host(const char *text, const char *name)
-{
-    static const char word[] = "host ";
-    if (!str_starts(text, word) || !str_starts(text + strlen(word), name)) {
-        return NULL;
-    }
-    const char *rest = text + strlen(word) + strlen(name);
-    return *rest == ':' || *rest == ' ' ? rest : NULL;
-}
-
-void old_text_warning(json_t *warning, const char *reporter)
-{
-    const char *text = json_str_or(warning, "text", ""), *rest = behind_host(text, reporter);
-    if (str_starts(text, "the certificate of the cluster's authority")) {
-        (void)json_set_str(warning, "reason", "ca_certificate");
-    }
-    if (rest != NULL) {
-        (void)json_set_str(warning, "host", reporter);
-    }
-    if (rest != NULL && str_starts(rest, ": ")) {
-        (void)json_set_str(warning, "detail", rest + 2);
-    }
-}
+/* --- the images in a stored text ------------------------------------------------------------ */
 
 /* Whether an image's id begins at @at in @text. A cluster's id has the same form. */
 static bool id_at(const char *text, const char *at, char id[UUID_TEXT + 1])

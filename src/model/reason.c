@@ -53,27 +53,20 @@ enum reason reason_of(int code, const struct err *err)
     return err != NULL && err->code == code ? (enum reason)err->reason : REASON_NONE;
 }
 
-static enum reason read_reason(int http_status, const char *name, const char *message)
+enum reason reason_of_reply(int http_status, const json_t *body)
 {
+    const json_t *error = json_obj(body, "error");
+    const char *name = json_str(error, "reason"), *message = json_str(error, "message");
     if (name != NULL) {
         return named(name);
     }
     return message != NULL ? old_text_reason(http_status, message) : REASON_NONE;
 }
 
-enum reason reason_of_reply(int http_status, const json_t *body)
-{
-    const json_t *error = json_obj(body, "error");
-    return read_reason(http_status, json_str(error, "reason"), json_str(error, "message"));
-}
-
 bool reason_upload_of_reply(const json_t *body, char out[ERR_ID_SIZE])
 {
     const json_t *error = json_obj(body, "error");
-    if (json_str(error, "id") == NULL) {
-        return old_text_upload(json_str_or(error, "message", ""), out);
-    }
-    (void)str_copy(out, ERR_ID_SIZE, json_str(error, "id"));
+    (void)str_copy(out, ERR_ID_SIZE, json_str_or(error, "id", ""));
     return uuid_valid(out);
 }
 
@@ -85,9 +78,5 @@ json_t *reason_to_peer(const struct err *err)
 
 enum reason reason_of_peer(int code, const json_t *result)
 {
-    if (code == 0) {
-        return REASON_NONE;
-    }
-    return read_reason(err_http_status(code), json_str(result, "reason"),
-                       json_str(result, "error"));
+    return code != 0 ? named(json_str_or(result, "reason", "")) : REASON_NONE;
 }

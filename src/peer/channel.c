@@ -451,21 +451,21 @@ static int frame_copy(struct call_entry *e, const struct frame *f, const void *b
 static int frame_prepare(struct call_entry *e)
 {
     struct peer_call *call = e->call;
-    bool zstd = call->sent_zstd = e->channel->knows_zstd && call->zstd_body.size > 0;
+    bool zstd = call->sent_zstd = e->channel->greeted && call->zstd_body.size > 0;
     struct peer_bytes body = zstd ? call->zstd_body : call->body;
     e->size = FRAME_HEADER + call->head.size + body.size;
     struct frame frame = {.type = (uint8_t)call->type,
-                          .more = call->more && e->channel->takes_more,
-                          .caller_hashes = call->caller_hashes && e->channel->knows_hashes,
+                          .more = call->more && e->channel->greeted,
+                          .caller_hashes = call->caller_hashes && e->channel->greeted,
                           .call = e->number,
                           .head_size = call->head.size,
-                          .zstd = zstd || (e->channel->knows_zstd && call->takes_zstd),
+                          .zstd = zstd || (e->channel->greeted && call->takes_zstd),
                           .body_size = body.size};
     struct conn_write *w = &e->write;
     memset(w, 0, sizeof(*w));
     w->cb = written_cb;
     w->fd = -1;
-    if (!zstd && e->channel->packs && e->size > CHANNEL_COPY_MAX) {
+    if (!zstd && e->channel->greeted && e->size > CHANNEL_COPY_MAX) {
         frame.packed_size = packed_size(call->body.data, call->body.size);
     }
     if (e->size <= CHANNEL_COPY_MAX || frame.packed_size > 0) {
@@ -540,16 +540,13 @@ static void hello_cb(struct peer_call *call, int status, struct peer_bytes head,
     uint32_t bits = status == 0 ? hello_decode(head.data, head.size) : 0;
     (void)body;
     ch->greeting = false;
-    ch->packs = (bits & HELLO_PACKED) != 0;
-    ch->takes_more = (bits & HELLO_MORE) != 0;
-    ch->knows_zstd = (bits & HELLO_ZSTD) != 0;
-    ch->knows_hashes = (bits & HELLO_HASHES) != 0;
+    ch->greeted = (bits & HELLO_ALL) == HELLO_ALL;
     pump(ch);
 }
 
 static void greet(struct channel *ch)
 {
-    ch->packs = ch->takes_more = ch->knows_zstd = ch->knows_hashes = false;
+    ch->greeted = false;
     if (!ch->bulk || ch->greeting) { /* the end of the last HELLO is still to come, so do without */
         ch->greeting = false;
         return;

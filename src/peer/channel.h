@@ -88,11 +88,8 @@ struct channel {
     /* the first call on a connection for large bodies; all others wait for it */
     struct peer_call hello;
     uint8_t hello_head[HELLO_SIZE];
-    bool greeting;     /* it is under way */
-    bool packs;        /* the other side takes packed bodies */
-    bool takes_more;   /* it knows FRAME_FLAG_MORE */
-    bool knows_zstd;   /* and FRAME_FLAG_ZSTD */
-    bool knows_hashes; /* and FRAME_FLAG_HASHES */
+    bool greeting; /* it is under way */
+    bool greeted;  /* it has succeeded, so frames may have flags and packed bodies */
     struct call_entry *slots[CHANNEL_SLOTS];
     unsigned slot_count, slot_at;
     uint32_t generation;

@@ -53,9 +53,10 @@ size_t frame_encode(const struct frame *f, uint8_t *out);
 int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out);
 
 /* A client begins a connection for large bodies with a HELLO, whose head is a u32 of these bits.
- * The head of the reply has the bits that the server understands as well. A host that does not know
- * HELLO answers TSR_ENOTSUP, and understands none of them. */
+ * The head of the reply has the bits that the server understands as well. Unless it has all of
+ * them, the client uses none. */
 enum { HELLO_PACKED = 1, HELLO_MORE = 2, HELLO_ZSTD = 4, HELLO_HASHES = 8, HELLO_SIZE = 4 };
+enum { HELLO_ALL = HELLO_PACKED | HELLO_MORE | HELLO_ZSTD | HELLO_HASHES };
 void hello_encode(uint32_t bits, uint8_t out[HELLO_SIZE]);
 /* A later version may send more bytes. */
 uint32_t hello_decode(const void *head, size_t size);

@@ -447,7 +447,7 @@ static void answer_hello(struct link *l, struct served *s)
 {
     uint8_t head[HELLO_SIZE];
     l->packs = (hello_decode(s->req.head.data, s->req.head.size) & HELLO_PACKED) != 0;
-    hello_encode(HELLO_PACKED | HELLO_MORE | HELLO_ZSTD | HELLO_HASHES, head);
+    hello_encode(HELLO_ALL, head);
     served_reply(&s->req, 0, (struct peer_bytes){head, sizeof(head)}, (struct peer_bytes){NULL, 0});
 }
 

@@ -10,8 +10,7 @@
  * no faster than repairs may copy. If chunks are bad, the keeper fetches them again, from this host
  * if need be. It first reads to the end, so that it repairs all of them together. Then it reads
  * again from the first bad one, and waits at each that is still bad. If a chunk is bad here, too,
- * then the replica here is no reason to wait. A host of the first release cannot answer the
- * question, so the replica stays until that host is upgraded. */
+ * then the replica here is no reason to wait. */
 #include "repair/private.h"
 
 #include <stdlib.h>

@@ -390,7 +390,6 @@ static void answered_here(struct chunk_need *req, int status)
     }
 }
 
-/* A host of an older version refuses the call, and so counts as silent. */
 static void answered(struct peer_call *call, int status, struct peer_bytes head,
                      struct peer_bytes body)
 {

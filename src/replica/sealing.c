@@ -27,9 +27,6 @@ enum {
     SEAL_TIMEOUT_MS = 120 * 1000,
     ROUNDS_MAX = 3,
     STEPS_EVERY_MS = 1000,
-    /* A peer before 0.6.0 does not tell its steps. If it has restarted, it hashes its chunks before
-     * it seals, at least at this rate. */
-    VERIFY_BYTES_PER_MS = 50 * 1000,
 };
 
 /* A question about the steps of a seal. It may outlive the sealing, which does not wait for it. */
@@ -116,8 +113,7 @@ static void call_host(struct sealing *s, enum peer_call_type type, const struct 
         .head = {s->head, WIRE_SESSION_ID},
         .body = body,
         .zstd_body = frames_bytes(&s->frame),
-        .timeout_ms =
-            SEAL_TIMEOUT_MS + (type == PEER_SEAL ? s->o.image->size / VERIFY_BYTES_PER_MS : 0),
+        .timeout_ms = SEAL_TIMEOUT_MS,
         .cb = cb,
         .arg = s,
     };

@@ -1,6 +1,5 @@
 /* Tells another host for which request image data moves between the two, so that the request's id
- * is in the logs of both. There is one call and one line for each transfer, not for each chunk.
- * Hosts of the first release answer that they do not know this call, which does no harm. */
+ * is in the logs of both. There is one call and one line for each transfer, not for each chunk. */
 #ifndef REPLICA_TRACE_H
 #define REPLICA_TRACE_H
 

@@ -36,7 +36,7 @@ enum {
 
 enum wire_have {
     WIRE_HAVE_NOT,
-    WIRE_HAVE_FILE, /* hosts before version 0.3 know only that a file has the name */
+    WIRE_HAVE_FILE, /* not sent any more */
     WIRE_HAVE_VERIFIED,
 };
 
@@ -70,7 +70,7 @@ static inline void wire_pull(uint8_t *out, const uint8_t *session, const struct 
     out[WIRE_PULL - 1] = (uint8_t)batch;
 }
 
-/* Hosts before 0.9.0 refuse a longer head, but they ignore a body. */
+/* It travels as the body of the call. */
 static inline void wire_proof(uint8_t out[WIRE_PROOF], uint32_t frame_size, uint32_t crc)
 {
     const uint32_t fields[] = {htole32(frame_size), htole32(crc)};

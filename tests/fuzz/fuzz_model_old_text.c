@@ -1,5 +1,5 @@
-/* Messages of older hosts: the parts of a text add up to it, whatever is taken for an id is one,
- * and the detail of a warning is the rest of its text. */
+/* Messages without fields: the parts of a text add up to it, and whatever is taken for an id is
+ * one. */
 #include "fuzz.h"
 #include "tessera/base/id.h"
 #include "tessera/base/scoped.h"
@@ -21,29 +21,14 @@ static void check_parts(const char *text)
     fuzz_check(parts == NULL || *text == '\0');
 }
 
-static void check_warning(const char *text)
-{
-    static const char start[] = "host one: ";
-    json_auto_t *warning = json_pack("{s:s}", "text", text);
-    if (warning != NULL) {
-        old_text_warning(warning, "one");
-        const char *detail = json_str(warning, "detail");
-        fuzz_check((detail != NULL) == str_starts(text, start));
-        fuzz_check(detail == NULL || strcmp(detail, text + strlen(start)) == 0);
-    }
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char_auto_t *text = fuzz_text((struct fuzz_in){data, size});
-    char upload[ERR_ID_SIZE];
     check_parts(text);
-    check_warning(text);
-    fuzz_check(!old_text_upload(text, upload) || strstr(text, upload) != NULL);
     json_auto_t *changed = old_text_changed(text);
     fuzz_check(changed == NULL || (json_array_size(changed) > 0 && text[strlen(text) - 1] == '.'));
     fuzz_check(old_text_reason(413, text) != REASON_NONE);
-    (void)old_text_reason(404, text);
+    (void)old_text_reason(415, text);
     (void)old_text_reason(503, text);
     (void)old_text_import_canceled(text);
     (void)old_text_log_is_error(text);

@@ -22,6 +22,7 @@ struct by_manifest {
  *   TSR_ENOENT        the image is gone, has no data, or no host has that
  *   TSR_EUNAVAILABLE  the data cannot be read at present
  *   TSR_ECORRUPT      what arrived is not what was asked for
+ *   TSR_ENOTSUP       the host does not know the route
  *   TSR_EUNAUTHORIZED, TSR_EFORBIDDEN, and TSR_EINVAL for any other refusal */
 
 /* Gets the manifest and its name. The caller releases @out with manifest_free. */

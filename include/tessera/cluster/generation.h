@@ -129,9 +129,6 @@ const struct generation *generation_overridden_by(const struct generation_statem
 /* The command that marks @host as one that was in the cluster at the last fork and has not joined
  * since (host.left_behind). The mark ends with the host's incarnation. */
 json_t *generation_leave_behind(const struct host *host);
-/* The command after which hosts keep data that the records do not explain, until an operator runs
- * `tessera orphans --remove`. It comes with every disk that was used in another generation. */
-json_t *generation_keep_data(int64_t now_us);
 
 struct cluster;
 /* The lineage of a running host, which never changes while it runs. */

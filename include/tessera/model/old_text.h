@@ -1,20 +1,16 @@
-/* Reads the messages that come without fields: those of hosts of older versions, the events and
- * tasks that they stored, lines of the log file, and what libcurl says. No other file searches a
- * message (tools/check messages). The words in here are those of released versions, so they stay
- * when today's messages change. Thread: any; no state. */
+/* Reads the messages that come without fields: those of Glance and of caches, the events and tasks
+ * that earlier releases stored, lines of the log file, and what libcurl says. No other file
+ * searches a message (tools/check messages). The words in here are those of released versions, so
+ * they stay when today's messages change. Thread: any; no state. */
 #ifndef TESSERA_MODEL_OLD_TEXT_H
 #define TESSERA_MODEL_OLD_TEXT_H
 
 #include "tessera/base/json.h"
 #include "tessera/model/reason.h"
 
-/* The reason that today's version would give for that error. */
+/* The reason that a host would give for that error. */
 enum reason old_text_reason(int http_status, const char *message);
-/* The upload that the message of REASON_UPLOAD_EXISTS names. False: it names none. */
-bool old_text_upload(const char *message, char out[ERR_ID_SIZE]);
 
-/* Adds the fields to a warning that host @reporter has sent without any. */
-void old_text_warning(json_t *warning, const char *reporter);
 /* Splits @text into parts (model/warning.h). Whatever looks like an id counts as an image, and so
  * does a name in parentheses behind it. Returns a new reference, or NULL without memory. */
 json_t *old_text_parts(const char *text);

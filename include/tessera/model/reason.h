@@ -15,7 +15,6 @@
     X(UNKNOWN_REQUEST, "unknown_request") /* this version has no such route or method */      \
     X(NO_CLUSTER, "no_cluster")           /* but the host may have data of one */             \
     X(NEW_HOST, "new_host")               /* it is in no cluster, and has found no data */    \
-    X(NO_SECRET, "no_secret")             /* a request to join lacks it */                    \
     X(JOB_CANCELED, "job_canceled")       /* the request is part of that job */               \
     X(UPLOAD_EXISTS, "upload_exists")     /* err.id is the upload */                          \
     X(PIECE_CHECKSUM, "piece_checksum")   /* a piece differs from what its header promises */ \

@@ -38,7 +38,7 @@ static int extend_head(struct backup_fetch *c, int fd, json_t *members)
 }
 
 /* Adds to the head what the host could not write: the backups that this one follows, and that it
- * may be stale, which an older host says only in its reply. */
+ * may be stale. The reply may be the first to say so. */
 static int complete_head(struct backup_fetch *c, int fd, const json_t *earlier, struct err *err)
 {
     json_auto_t *facts = NULL, *members = tsr_need(json_object());
@@ -127,7 +127,7 @@ int backup_fetch(struct backup_fetch *c, int fd)
     if (rv != 0) {
         return rv;
     }
-    if (conn->removed) { /* an older host sends a backup all the same */
+    if (conn->removed) {
         observer_problem("this host was removed from the cluster, so what it knows is out of date: "
                          "make the backup on another host");
         return TSR_EUNAVAILABLE;

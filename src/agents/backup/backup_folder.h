@@ -8,8 +8,7 @@
 void backup_folder_reserve(const char *dir, char path_out[USER_FILE_ROOM]);
 /* Gives the output to such a path, and its part, the first free name from @made_at_s on. */
 int backup_folder_redate(struct output *to, int64_t made_at_s);
-/* Turns such a path into DIR/stale-tessera-TIME.backup, which `--keep` of older releases does not
- * count. */
+/* Turns such a path into DIR/stale-tessera-TIME.backup, which `--keep` does not count. */
 void backup_folder_stale_name(char path[USER_FILE_ROOM]);
 /* The same for DIR/partial-tessera-TIME.backup, which lacks image data. */
 void backup_folder_partial_name(char path[USER_FILE_ROOM]);

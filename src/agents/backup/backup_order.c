@@ -75,8 +75,8 @@ static bool is_evidently_later(const struct node *a, const struct node *b)
            a->index >= b->index && a->made_at > b->made_at;
 }
 
-/* During an upgrade, an older command adds backups after those that name their predecessors. None
- * of these names it then. That says nothing about a stale one, which omits what is ahead of it. */
+/* An older command may have added backups after those that name their predecessors. None of these
+ * names it then. That says nothing about a stale one, which omits what is ahead of it. */
 static void link_to_newer_format(struct graph *g, size_t later)
 {
     struct node *a = &g->nodes[later];

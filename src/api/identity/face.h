@@ -129,8 +129,8 @@ bool ident_bytes_field(struct api_req *r, const json_t *object, const char *key,
 bool ident_bool_field(struct api_req *r, const json_t *object, const char *key);
 /* "name": not only blanks, at most @max characters. */
 bool ident_name_field(struct api_req *r, const json_t *object, size_t max);
-/* New names must not contain control characters, and must fit hosts of older versions. A name that
- * @record (may be NULL) has already is accepted. */
+/* New names must not contain control characters. A name that @record (may be NULL) has already is
+ * accepted. */
 bool ident_name_fresh(struct api_req *r, const json_t *given, const json_t *record);
 /* The object under @kind in the body, or NULL after a 400. */
 json_t *ident_body(struct api_req *r, const char *kind);

@@ -411,7 +411,6 @@ static void restore_post(struct api_req *r)
     restore_begin(r, false);
 }
 
-/* A drill has its own route, because an older host would ignore a parameter and really restore. */
 static void drill_post(struct api_req *r)
 {
     restore_begin(r, true);

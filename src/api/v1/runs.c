@@ -23,7 +23,7 @@ void api_runs_post(struct api_req *r)
         api_error(r, rv, NULL);
         return;
     }
-    if (r->local) { /* older commands and the operator's own jobs name no machine */
+    if (r->local) { /* the operator's own jobs name no machine */
         json_set_str(r->body, "machine", r->o->host_name);
     }
     rv = runs_command(entries, r->body, loop_wall_us(r->o->loop), &command, &err);

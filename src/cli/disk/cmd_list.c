@@ -88,8 +88,8 @@ static int check_hosts(const json_t *hosts, const char *only)
         bool wanted = only == NULL || strcmp(only, name) == 0;
         if (wanted && json_arr(host, "disks") == NULL) {
             (void)fprintf(stderr,
-                          "tessera: host %s has not reported its disks: it is down, runs an "
-                          "older version, or has yet to reach a new leader\n",
+                          "tessera: host %s has not reported its disks: it is down, or "
+                          "has yet to reach a new leader\n",
                           name);
         }
         found = found || wanted;

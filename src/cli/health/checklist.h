@@ -4,7 +4,7 @@
 
 #include "tessera/base/json.h"
 
-/* Prints nothing for a cache or an older host, which have no such list. */
+/* Prints nothing for a cache, which has no such list. */
 void checklist_print(const json_t *status);
 /* Prints only the items that are set up, but wait for a host that is down. */
 void checklist_print_interrupted(const json_t *status);

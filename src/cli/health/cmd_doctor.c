@@ -168,8 +168,7 @@ static void check_cluster(struct doctor *d, const json_t *status)
     d->findings = own;
 }
 
-/* The operator may have meant these rules, so they are notes and no findings. Hosts before 1.1 do
- * not answer. */
+/* The operator may have meant these rules, so they are notes and no findings. */
 static void note_policy(struct doctor *d, json_t *status)
 {
     json_auto_t *policy = NULL;

@@ -60,7 +60,7 @@ static const char *hosts_to_spare(const json_t *s)
     return unknown ? "not known yet" : down ? "no further host" : "no host";
 }
 
-/* Hosts of older versions do not say this. */
+/* A cache does not say this. */
 static void print_tolerance(const json_t *s)
 {
     const json_t *tolerance = json_obj(s, "tolerance");
@@ -122,8 +122,7 @@ static void print_image_data(const json_t *data)
         return;
     }
     format_bytes(json_int(data, "bytes", -1), size);
-    /* Before 0.9.0, a host has `taken_bytes` only while snapshots share blocks. */
-    format_bytes(json_int(data, "taken_bytes", json_int(data, "stored_bytes", -1)), stored);
+    format_bytes(json_int(data, "taken_bytes", -1), stored);
     (void)printf("Image data      %s, stored in about %s for each replica\n", size, stored);
     int64_t sharing = json_int(data, "sharing_images", 0);
     if (sharing > 0) {

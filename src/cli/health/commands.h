@@ -16,7 +16,7 @@ int cmd_job_resume(struct cli *cli);
 int cmd_job_cancel(struct cli *cli);
 int cmd_run_forget(struct cli *cli);
 
-/* The members of a status's `service`, which caches and hosts of older versions lack. */
+/* The members of a status's `service`, which caches lack. */
 enum { STATUS_ACTIONS = 4 };
 extern const struct status_action {
     const char *key, *title;

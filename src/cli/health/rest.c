@@ -50,9 +50,7 @@ static int give_up(struct cli *cli, int status, const json_t *answer, uint64_t w
         return CLI_UNAVAILABLE;
     }
     if (status == 404) {
-        (void)fputs("tessera: --wait needs a host of the cluster with version 0.6.0 or later, and "
-                    "this is a cache or an older host\n",
-                    stderr);
+        (void)fputs("tessera: --wait needs a host of the cluster, and this is a cache\n", stderr);
         return CLI_REFUSED;
     }
     if (status != 200) {

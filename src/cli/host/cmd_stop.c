@@ -20,7 +20,7 @@ static json_t *read_status(struct cli *cli)
     return http == 200 ? json_incref(status) : NULL;
 }
 
-/* What the stop of that host would cost. NULL: nothing, or the status is that of an older host. */
+/* What the stop of that host would cost. NULL: nothing. */
 static const char *cost_of_stop(const json_t *status, const char *name)
 {
     json_t *host;
@@ -235,7 +235,7 @@ static void add_encoded(struct buf *path, const char *before, const char *text)
     (void)buf_printf(path, "%s%s", before, encoded);
 }
 
-/* Older hosts know only the route for one host. The caller frees the result. */
+/* The caller frees the result. */
 static char *stop_path(const struct cli *cli, const char *zone)
 {
     struct buf path = {0};

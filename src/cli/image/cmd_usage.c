@@ -88,7 +88,7 @@ static int add_quotas(struct cli *cli, struct usage *u)
     return rv;
 }
 
-/* The figure is null while the host cannot tell, as with an older release. */
+/* The figure is null while the host cannot tell. */
 static void add_taken(struct cli *cli, struct usage *u)
 {
     json_auto_t *answer = NULL;

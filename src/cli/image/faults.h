@@ -10,7 +10,7 @@ struct fault_words {
 };
 
 /* Asks about the image @id, or about all if that is NULL. Returns a new reference, or NULL if the
- * service does not say: Glance and older hosts lack the call. The other functions accept NULL. */
+ * service does not say: Glance lacks the call. The other functions accept NULL. */
 json_t *faults_read(struct cli *cli, const char *id);
 /* NULL: no fault of the image's data is known. */
 const struct fault_words *faults_find(const json_t *faults, const json_t *image);

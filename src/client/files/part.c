@@ -23,10 +23,6 @@ static int lock(int fd)
 {
     struct flock beyond = {
         .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = INT64_C(1) << 62, .l_len = 1};
-    if (flock(fd, LOCK_SH | LOCK_NB) != 0) { /* releases up to 0.4.0 hold such a lock */
-        return errno;
-    }
-    (void)flock(fd, LOCK_UN);
     return fcntl(fd, F_OFD_SETLK, &beyond) == 0 ? 0 : errno;
 }
 

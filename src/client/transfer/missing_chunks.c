@@ -22,8 +22,8 @@ bool missing_chunks_is_chosen(const struct chunk_choice *choice, uint32_t n)
            (choice->chosen == NULL || choice->chosen[n - choice->first]);
 }
 
-/* An older host lacks the route, and a newer one beside it answers 409. The access rules of a
- * credential may allow only the released routes. */
+/* A cluster with another chunk_bytes answers 409. A proxy, or the access rules of a credential, may
+ * not allow the route. */
 bool missing_chunks_is_declined(int status)
 {
     return status == 401 || status == 403 || status == 404 || status == 405 || status == 409;

@@ -112,8 +112,8 @@ static void warn_of_host(json_t *list, const struct coverage *all, const struct 
     } else if (all->record != NULL && installed_cert_is_behind(all->record, host)) {
         w.reason = "installed_certificate";
         warning_add(list, w,
-                    "host %s does not present the installed certificate yet. If that lasts, it "
-                    "runs an older version, or its log says why",
+                    "host %s does not present the installed certificate yet. If that lasts, its "
+                    "log says why",
                     host->name);
     }
 }

@@ -33,7 +33,7 @@ static void checked(void *arg, int status, const struct guard_result *result, co
     }
 }
 
-/* Args: disks (a text that changes with the host's disks; an older host sends none). */
+/* Args: disks (a text that changes with the host's disks). */
 void disks_op_loss_check(struct cluster_op *op)
 {
     guard_ask_disk(op->c, op->from, json_str_or(op->args, "disks", ""), WAIT_MS, checked, op);

@@ -37,7 +37,7 @@ static void note_own_api(struct cluster *c, const struct hosts *hosts, uint64_t 
 json_t *directions_answer(struct cluster *c, uint64_t from, const json_t *report)
 {
     if (!json_bool(report, "asks_addresses", false)) {
-        return NULL; /* that host has a leader, or is of an older version */
+        return NULL; /* that host has a leader */
     }
     hosts_auto_t *hosts = NULL;
     if (hosts_read(c, &hosts) != 0) {

@@ -330,12 +330,6 @@ json_t *generation_leave_behind(const struct host *host)
                      "left_behind", (json_int_t)host->raft_id);
 }
 
-json_t *generation_keep_data(int64_t now_us)
-{
-    return json_pack("{s:s,s:s,s:s,s:{s:I}}", "op", "dir.put", "kind", dir_kind_name(DIR_ORPHANS),
-                     "id", "keep", "value", "at", (json_int_t)now_us);
-}
-
 const struct lineage *cluster_lineage(const struct cluster *c)
 {
     static const struct lineage first;

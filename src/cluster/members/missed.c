@@ -179,12 +179,11 @@ static bool keep_part(struct cluster *c, json_t *part)
     return true;
 }
 
-/* A leader of an older release lists the hosts, but does not answer the question. */
 void missed_answered(struct cluster *c, const json_t *table)
 {
     struct missed *missed = c->members->missed;
     json_t *part = json_obj(table, "missed");
-    if (c->closing || !missed->asked || (part == NULL && json_arr(table, "hosts") == NULL)) {
+    if (c->closing || !missed->asked || part == NULL) {
         return;
     }
     bool all = keep_part(c, part) && json_bool(part, "all", false);

@@ -165,10 +165,8 @@ static void rejoined(struct cluster *c, void *arg, int status, json_t *result,
     op_done(op, status, result, err);
 }
 
-/* The command that records the host again, under its next incarnation. A host that a restore or a
- * recovery has left behind may have data that the log has forgotten, so a mark to keep such data is
- * stored with it. */
-static json_t *add_command(struct cluster *c, const struct host *record)
+/* The command that records the host again, under its next incarnation. */
+static json_t *add_command(const struct host *record)
 {
     static const char *const kept[] = {"name",         "zone",         "roles",  "api_url",
                                        "peer_address", "raft_address", "version"};
@@ -177,11 +175,7 @@ static json_t *add_command(struct cluster *c, const struct host *record)
         json_object_set(add, kept[i], json_object_get(record->json, kept[i]));
     }
     json_set_int(add, "rejoin", (int64_t)record->id);
-    if (!record->left_behind || cluster_lineage(c)->list[0].takeover) {
-        return add;
-    }
-    return json_pack("{s:s,s:[o,o]}", "op", "batch", "commands", add,
-                     generation_keep_data(loop_wall_us(c->o.loop)));
+    return add;
 }
 
 /* Whether the host has rejoined less than @gap_us ago. A host whose state is damaged again at once
@@ -230,7 +224,7 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const s
     } else if (nonce == NULL) {
         op_done(op, 0, json_object(), NULL);
     } else {
-        cluster_submit_as(c, id, add_command(c, record), rejoined, op);
+        cluster_submit_as(c, id, add_command(record), rejoined, op);
     }
 }
 

@@ -227,7 +227,8 @@ static bool is_named(const json_t *ids, json_int_t id)
     return ids == NULL;
 }
 
-/* Older hosts delete their orphans when "keep" goes. Either command makes the event. */
+/* Releases up to 1.1.0 have stored the entry "keep" after a restore, and it goes now. Either
+ * command makes the event. */
 static json_t *last_command(struct cluster *c, int64_t at)
 {
     struct meta_view *view = NULL;

@@ -4,8 +4,7 @@
  *
  * A download gains nothing from a pause if its client sets the pace. So each host reports whether
  * its load is light: its downloads are few, they seldom wait for their chunks, and together they
- * leave most of a link of 1 Gbit/s free. The downloads of such a host do not count. Hosts
- * before 1.0.0 never say so. */
+ * leave most of a link of 1 Gbit/s free. The downloads of such a host do not count. */
 #include <stdlib.h>
 
 #include "cluster/health.h"

@@ -34,20 +34,9 @@ bool draft_has_refused(const struct draft *d, int host, bool line)
     return r != NULL && (line || !r->at_line || d->p->hosts[host].room < r->needs.low.n);
 }
 
-struct stored_bytes draft_demanded_by_older(const struct draft *d, int host)
-{
-    const struct space_data unmeasured = space_of_length(d->image->data.length);
-    return d->p->hosts[host].form == SPACE_PLAIN
-               ? space_cost(&unmeasured, (struct space_host){.form = SPACE_PLAIN}).high
-               : draft_cost_on(d, host).high;
-}
-
 bool draft_is_stuck(const struct draft *d, const struct spot *s, bool line)
 {
-    const struct plan_host *h = &d->p->hosts[s->host];
-    int64_t room = line ? room_before_line(h->room, h->capacity) : h->room;
-    bool seems = h->full && !h->tells && room >= 0 && room < draft_demanded_by_older(d, s->host).n;
-    return !s->present && (seems || draft_has_refused(d, s->host, line));
+    return !s->present && draft_has_refused(d, s->host, line);
 }
 
 /* --- who stays ------------------------------------------------------------------------------ */

@@ -37,10 +37,7 @@ const struct plan_refusal *draft_refusal_of(const struct draft *d, int host);
 /* Whether the host has found no room for the image. Unless @line, what lies behind its near-full
  * line may be used. */
 bool draft_has_refused(const struct draft *d, int host, bool line);
-/* The most room that a host before 0.8.0 demands. Unless it compresses, it ignores the record. */
-struct stored_bytes draft_demanded_by_older(const struct draft *d, int host);
-/* Whether a host that has yet to fetch its replica has no room for it. One that does not tell which
- * replicas it has no room for may mean any that does not surely fit. */
+/* Whether a host that has yet to fetch its replica has said that it has no room for it. */
 bool draft_is_stuck(const struct draft *d, const struct spot *s, bool line);
 bool draft_stops_at_line(const struct draft *d, unsigned copies);
 /* Whether the host was to replace a lost replica, and has reached its near-full line first. */

@@ -26,9 +26,6 @@ void failed_disks_name(const struct host_report *report, json_t *paths)
             (void)json_array_append_new(paths, json_string(json_str_or(disk, "path", "?")));
         }
     }
-    if (disks == NULL && report->disk != REPORT_DISK_OK) { /* an older host */
-        (void)json_array_append_new(paths, json_string("blobs"));
-    }
 }
 
 bool failed_disks_known(const struct host_report *report)

@@ -1,5 +1,5 @@
 /* Before the leader says that the cluster can do without a host, it asks the hosts that stay
- * whether they really hold that host's images. A host that is silent, slow or too old confirms
+ * whether they really hold that host's images. A host that is silent or slow confirms
  * nothing. One that is still checking its index has said neither yes nor no, and is asked again.
  *
  * A host with a failed disk may have the only copy of an image, although the record calls its

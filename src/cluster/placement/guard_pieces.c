@@ -1,5 +1,5 @@
 /* No record says which hosts have the pieces of an unfinished upload. So the host lists its own, a
- * page at a time, and guard_check.c asks all other hosts for each. An older host lists none. */
+ * page at a time, and guard_check.c asks all other hosts for each. */
 #include <string.h>
 
 #include "cluster/health.h"

@@ -85,7 +85,6 @@ static bool ask_next(struct guard_check *k, const struct guard_image *image, uin
     r->unasked &= ~guard_bit(host);
     r->asked = (int)host;
     k->open++;
-    /* `quick` spares an older host the reading for an answer that is of no use. */
     json_t *args =
         json_pack("{s:s,s:I,s:b,s:b,s:O*}", "manifest", image->manifest, "from",
                   (json_int_t)r->from, "quick", 1, "list", r->ids == NULL, "ids", r->ids);

@@ -40,7 +40,7 @@ static struct overlap_image describe(const struct plan *plan, const struct plan_
         }
         if (has && h->readable) {
             out.source = h->id;
-        } else if (!has && h->up && h->tells && !h->leaving && !h->closed) {
+        } else if (!has && h->up && !h->leaving && !h->closed) {
             out.takers |= UINT64_C(1) << i;
         }
     }
@@ -123,7 +123,6 @@ static bool is_late(struct cluster *c, const struct overlap_search *s)
     return c->closing || cluster_now(c) >= s->until_ms;
 }
 
-/* `quick` spares an older host the reading for an answer that is of no use. */
 static void ask_source(struct cluster *c, struct overlap_search *s)
 {
     if (s->missing <= 0 || s->image == s->end || is_late(c, s)) {

@@ -56,7 +56,6 @@ struct plan_host {
     enum space_form form;   /* of the chunks that it stores from now on */
     bool has_packed;        /* some of its files may be packed */
     bool has_plain;         /* it is known to have files from before compression was turned on */
-    bool tells;             /* it reports its refusals; a host before 0.8.0 only says `full` */
     bool fetching;          /* so `stored` may be behind the records */
 };
 
@@ -91,14 +90,13 @@ struct plan_change {
     bool changed;
     uint64_t placement[REPLICA_HOSTS_MAX];
     size_t count;
-    unsigned copies;             /* replicas that must be made and were not planned before */
-    int64_t bytes;               /* what they take at most */
-    struct plan_refusal refusal; /* of a host that does not tell; host 0: there is no new one */
-    bool solid;    /* as many replicas as wanted exist, without those on leaving hosts */
-    bool short_of; /* no other host can take one */
-    bool roomless; /* the cause is a lack of room, and not that hosts are away or closed */
-    bool at_line;  /* a replica is not made because of the near-full line (repair/room.h) */
-    bool replaces; /* a lost host has a replica */
+    unsigned copies; /* replicas that must be made and were not planned before */
+    int64_t bytes;   /* what they take at most */
+    bool solid;      /* as many replicas as wanted exist, without those on leaving hosts */
+    bool short_of;   /* no other host can take one */
+    bool roomless;   /* the cause is a lack of room, and not that hosts are away or closed */
+    bool at_line;    /* a replica is not made because of the near-full line (repair/room.h) */
+    bool replaces;   /* a lost host has a replica */
 };
 
 /* The replicas that a host has and keeps. */

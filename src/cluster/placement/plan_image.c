@@ -124,33 +124,12 @@ bool plan_count(struct plan *p, const struct plan_image *image)
     return d.stay < d.want || is_changed(image, &out) || draft_lacks_zones(&d);
 }
 
-/* A host that does not tell is not `full` any more once the replica is placed elsewhere. Returns
- * the refusal that must be remembered for it. */
-static struct plan_refusal untold_refusal(const struct draft *d)
-{
-    enum { MORE_PART = 20 }; /* it is asked again when its room has grown by this part */
-    for (const struct spot *s = d->spots; s < d->spots + d->count; s++) {
-        bool stuck = draft_is_stuck(d, s, false);
-        if ((stuck || draft_has_stopped_at_line(d, s)) && draft_refusal_of(d, s->host) == NULL) {
-            const struct plan_host *h = &d->p->hosts[s->host];
-            int64_t room = stuck ? h->room : room_before_line(h->room, h->capacity);
-            struct space_cost needs = {{room + room / MORE_PART + 1},
-                                       draft_demanded_by_older(d, s->host)};
-            needs.low = needs.low.n < needs.high.n ? needs.low : needs.high;
-            return (struct plan_refusal){
-                .host = h->id, .needs = needs, .at_line = !stuck, .form = h->form};
-        }
-    }
-    return (struct plan_refusal){0};
-}
-
 void plan_next(struct plan *p, const struct plan_image *image, struct plan_change *out)
 {
     struct draft d;
     draft_begin(&d, p, image);
     out->copies = 0;
     out->bytes = 0;
-    out->refusal = untold_refusal(&d);
     out->short_of = out->roomless = out->at_line = false;
     out->replaces = d.replaces;
     bool leads = plan_series_meet(image->series);

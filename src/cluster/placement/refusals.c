@@ -92,11 +92,6 @@ static bool note(struct cluster *c, const char *manifest, const struct plan_refu
     return is_new;
 }
 
-void refusals_note(struct cluster *c, const char *manifest, const struct plan_refusal *refusal)
-{
-    (void)note(c, manifest, refusal);
-}
-
 /* --- the leader ----------------------------------------------------------------------------- */
 
 static bool holds(const struct plan_refusal *refusal, const struct plan_host *host)

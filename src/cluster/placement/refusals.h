@@ -12,8 +12,6 @@ void refusals_free(struct refusals *r);
 /* Gives @image the refusals of the data with this @manifest, which is in hexadecimal digits. They
  * are valid until the next change of @r. */
 void refusals_find(const struct refusals *r, const char *manifest, struct plan_image *image);
-/* Remembers one that a host of an earlier release cannot report itself. */
-void refusals_note(struct cluster *c, const char *manifest, const struct plan_refusal *refusal);
 /* Leader: takes those that the hosts report, and forgets those that do not hold any more. Returns
  * whether the plan may be another one now. */
 bool refusals_duty(struct cluster *c);

@@ -15,8 +15,8 @@ void api_reached_report(struct cluster *c, json_t *report); /* every host */
 void api_reached_note_missed(struct cluster *c, bool missed);
 bool api_reached_is_denied(struct cluster *c);                 /* it has just said yes */
 bool api_reached_by_clients(struct cluster *c, uint64_t host); /* lately, at the virtual IP */
-/* How long before that report another machine last connected to its host's API. Releases before
- * 1.0.0 do not say, and get @otherwise. */
+/* How long before that report another machine last connected to its host's API. Returns @otherwise
+ * if the report does not say. */
 uint64_t api_reached_handshake_age_ms(const json_t *report, uint64_t otherwise);
 /* Whether hosts on the clients' network have tried to reach @host, and neither they nor a client
  * have succeeded lately. The fault may be at either end. */

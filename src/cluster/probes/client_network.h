@@ -6,7 +6,7 @@
 #include "cluster/internal.h"
 
 enum client_network_state {
-    CLIENT_NETWORK_UNKNOWN, /* the host has not asked, or runs an older release */
+    CLIENT_NETWORK_UNKNOWN, /* the host has not asked */
     CLIENT_NETWORK_ANSWERS,
     CLIENT_NETWORK_SILENT,
 };

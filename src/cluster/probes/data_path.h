@@ -15,8 +15,7 @@ bool data_path_fails(struct cluster *c, uint64_t to);
 bool data_path_works(struct cluster *c, const struct host *from, uint64_t to);
 /* Whether @to has answered this host's last ping, which may have used an old connection. */
 bool data_path_answers(struct cluster *c, uint64_t to);
-/* Whether @from cannot send to @to at all, and not just slowly. Releases before 0.9.0 do not say.
- */
+/* Whether @from cannot send to @to at all, and not just slowly. */
 bool data_path_is_closed(struct cluster *c, uint64_t from, uint64_t to);
 /* Whether @from has got data through to @to, which it knows to be skipped. */
 bool data_path_has_reopened(struct cluster *c, uint64_t from, uint64_t to);

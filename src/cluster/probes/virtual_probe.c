@@ -200,7 +200,7 @@ void virtual_probe_report(struct cluster *c, json_t *report)
     if (p->reached || p->misses >= MISSES) {
         json_set_int(report, p->reached ? reached_key : missed_key, (int64_t)p->target);
     }
-    /* This is for the doctor, and it makes a holder of 0.9.0 ignore the misses. */
+    /* This is for the doctor. */
     if (worth_of(p) == UNPROVEN && p->failures >= NOTED_FAILURES) {
         json_set_str(report, useless_key, endpoint_url(c->o.endpoint));
     }

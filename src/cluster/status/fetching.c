@@ -1,6 +1,6 @@
 /* A host fetches a replica for a repair or for a move. During a move the image keeps all of its
  * replicas, so a rebalance or a drain is a job and no warning. The host's report tells the two
- * apart. One of an older release does not, and all that it fetches counts as a repair. */
+ * apart. */
 #include "cluster/status/fetching.h"
 
 #include "cluster/disks/disks.h"

@@ -7,7 +7,7 @@
 enum { IMAGE_NAME_SHOWN = 64 };
 
 /* Writes the start of the name as one line, because users choose it. Parentheses that do not pair
- * become brackets, so that hosts of older versions find the end of "ID (name)" in an event. */
+ * become brackets, so that old_text_parts finds the end of "ID (name)" in an event. */
 void image_name_shown(const struct meta_text *record, char out[IMAGE_NAME_SHOWN]);
 
 #endif

@@ -9,7 +9,6 @@
 #include "cluster/status/short_silence.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
-#include "tessera/model/old_text.h"
 #include "tessera/model/warning.h"
 
 static json_t *own_notices(struct cluster *c)
@@ -43,7 +42,7 @@ void notices_report(struct cluster *c, json_t *report)
 }
 
 /* Several hosts may tell the same about the whole cluster. */
-static void add_notice(json_t *list, const json_t *notice, const char *reporter)
+static void add_notice(json_t *list, const json_t *notice)
 {
     struct warning w = {.code = json_str(notice, "code"),
                         .host = json_str(notice, "host"),
@@ -63,9 +62,6 @@ static void add_notice(json_t *list, const json_t *notice, const char *reporter)
     if (json_str(notice, "separate_host") != NULL) {
         json_set_str(warning, "separate_host", json_str(notice, "separate_host"));
     }
-    if (w.host == NULL && w.reason == NULL && w.detail == NULL) {
-        old_text_warning(warning, reporter);
-    }
 }
 
 void notices_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
@@ -80,7 +76,7 @@ void notices_warnings(struct cluster *c, json_t *list, const struct hosts *hosts
             continue;
         }
         for (size_t k = 0; k < json_array_size(reported); k++) {
-            add_notice(list, json_array_get(reported, k), host->name);
+            add_notice(list, json_array_get(reported, k));
         }
     }
 }

@@ -203,7 +203,7 @@ static void note_failures(json_t *entry, const json_t *report, int64_t now_us)
 {
     /* The subject of a kind with one line is the cluster's, at which its hosts take turns. */
     const char *machine = json_bool(report, "one_line", false) ? NULL : json_str(report, "machine");
-    /* A host of version 0.9 ends a failure by removing only the error. */
+    /* Version 0.9 has ended failures by removing only the error. */
     json_t *before = json_str(entry, "error") != NULL ? json_obj(entry, "failures") : NULL;
     json_t *failures = tsr_need(json_object()), *failure, *own = NULL;
     const char *name;
@@ -228,12 +228,12 @@ static void note_failures(json_t *entry, const json_t *report, int64_t now_us)
     }
     bool none = json_object_size(failures) == 0;
     json_object_set_new(entry, "failures", failures);
-    if (none) { /* a host of version 0.9 would warn of an unknown field in each backup */
+    if (none) {
         json_object_del(entry, "failures");
     }
 }
 
-/* After a good run. The cause goes into `error`, so that hosts of all versions warn of it. */
+/* After a good run. The cause goes into `error`, from which the warning is made. */
 static void keep_other_failure(json_t *entry)
 {
     void *first = json_object_iter(json_obj(entry, "failures"));

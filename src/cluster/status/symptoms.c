@@ -251,7 +251,6 @@ json_t *symptoms_differing_settings(json_t *a, json_t *b)
     return names;
 }
 
-/* A host of an older version does not report its settings. */
 static void warn_settings(struct cluster *c, json_t *list, const struct host *host,
                           const struct host *leader)
 {

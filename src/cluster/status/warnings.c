@@ -76,7 +76,7 @@ static void warn_disk(json_t *list, const struct host *host)
                     (long long)(total >> 20));
     }
     if (disks_warn(list, host)) {
-        disk = REPORT_DISK_OK; /* the summary is all that a host of an older version reports */
+        disk = REPORT_DISK_OK; /* the warnings about single disks say more than the summary */
     }
     if (disk == REPORT_DISK_GONE) {
         warning_add(list, (struct warning){.code = WARNING_DISK_GONE, .host = host->name},

@@ -12,7 +12,7 @@ static int rank_of(const struct cache_role *r, const json_t *host)
     if (!json_bool(host, "up", false)) {
         return RANK_DOWN;
     }
-    const json_t *can = json_obj(host, "can"); /* hosts of older releases do not pass it on */
+    const json_t *can = json_obj(host, "can");
     if (!json_bool(can, "commit", true)) {
         return RANK_NO_CHANGES;
     }

@@ -214,7 +214,7 @@ static void on_reported(struct peer_call *call, int status, struct peer_bytes he
     p->heard_ms = loop_now_ms(r->loop);
     p->hosts_us = json_int(reply, "now_us", 0);
     p->host = position_of(r, call->host_id);
-    p->host += json_arr(reply, "warm") == NULL || !stored; /* it has no quorum, or is older */
+    p->host += json_arr(reply, "warm") == NULL || !stored; /* it has no quorum */
     follow_orders(r->cache, reply);
     if (!json_bool(reply, "renew", false) || !renew(r, call->host_id)) {
         end_round(r);

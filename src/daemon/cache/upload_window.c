@@ -27,7 +27,6 @@ struct sender {
     struct upload_piece *piece; /* NULL: it has no memory. All but the first borrow theirs. */
     bool busy;
     uint32_t number;
-    bool as_records;
 };
 
 struct receipt {
@@ -139,17 +138,6 @@ static void on_answer(void *arg, int status)
 {
     struct sender *s = arg;
     struct upload_window *w = s->window;
-    if (status == 400 && s->as_records) { /* as from a host of an older version */
-        if (w->o.sends_records) {
-            log_info(
-                "cache",
-                "a host has refused a compressed piece, so the rest of image=%s is sent as it is",
-                w->o.image);
-        }
-        w->o.sends_records = false;
-        send_piece(s);
-        return;
-    }
     struct http_kept_reply *reply = http_caller_take(s->caller);
     if (status != 200) {
         w->o.failed(w->o.arg, reply);
@@ -187,9 +175,8 @@ static void send_piece(struct sender *s)
     const struct buf *body = records != NULL ? records : plain;
     struct http_call call = {.body = body->data, .size = body->size, .cb = on_answer, .arg = s};
     buf_auto_t fields = {0};
-    s->as_records = records != NULL;
     (void)buf_printf(&fields, "X-Tessera-Piece: %u\r\n", s->number);
-    if (s->as_records) {
+    if (records != NULL) {
         (void)buf_printf(&fields, PIECE_RECORDS_HEADER "%zu\r\n", plain->size);
     }
     if (next_can_follow(w)) {

@@ -20,7 +20,7 @@ struct upload_window_options {
     unsigned *borrowed;         /* how much of the budget is in use */
     const char *image;          /* for the log */
     size_t piece_bytes;
-    bool sends_records; /* the hosts take them, as far as is known */
+    bool sends_records; /* pieces may travel compressed */
     /* Gives @call its head, which has the header lines @fields, and starts it with @caller. */
     void (*put)(void *arg, struct http_caller *caller, const char *fields, struct http_call call);
     /* The answers below may have changed. It may free the window if that is done. */

@@ -14,7 +14,7 @@
 #include "tessera/sys/cert.h"
 #include "tessera/sys/tls_sni.h"
 
-enum { AGAIN_MS = 5000 /* there is no leader, or it runs an older version */ };
+enum { AGAIN_MS = 5000 /* there is no leader */ };
 
 struct telling {
     struct cluster_call call;

@@ -75,7 +75,7 @@ static void renamed(struct cluster_call *call, int status, json_t *result, const
     } else if (status == TSR_EEXIST || status == TSR_EINVAL) {
         (void)str_copy(d->name_refused, sizeof(d->name_refused),
                        err->msg[0] != '\0' ? err->msg : err_text(status));
-    } /* otherwise there is no leader, or it runs an older version, so ask again */
+    } /* otherwise there is no leader, so ask again */
 }
 
 static void ask(struct daemon *d)

@@ -2,7 +2,7 @@
  * a deployment tool has written Glance's again. It only reads.
  *
  * It reads the catalog of the service user's token, which shows what clients see and needs no role
- * admin. Every image host does so, because the leader may run an older release. A finding holds
+ * admin. Every image host does so. A finding holds
  * only for the entries that it was made from, so another `register` or its `--undo` ends the
  * warning at once. While Keystone does not answer, the last finding stays.
  *

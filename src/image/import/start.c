@@ -43,8 +43,8 @@ static int resolve_begin(struct import_job *job, struct err *err)
 
 /* --- the request ---------------------------------------------------------------------------- */
 
-/* A host that takes over reads the checksum here. One of an older version knows no lists, and fails
- * the import for the empty value, so that it never skips the check. */
+/* A host that takes over reads the checksum here. The value is empty if a list of checksums has
+ * it. */
 static json_t *task_input(const struct image_import_options *o, const struct import_request *q)
 {
     const char *algo = q->checksum_url != NULL ? "sha256" : q->checksum.algo;

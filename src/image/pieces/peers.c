@@ -2,7 +2,7 @@
  *
  *   a row       number u32, size u32, at u64, manifest 32, sha256 32
  *   PIECE_KEEP  upload 16, a row
- *   PIECE_LIST  upload 16, form u8, arguments  ->  head: bytes checked u64, and since 1.0.0
+ *   PIECE_LIST  upload 16, form u8, arguments  ->  head: bytes checked u64, and
  *               whether the host's checks move u8; body, by form:
  *
  *     NONE                       nothing
@@ -12,9 +12,7 @@
  * bitmap
  *
  * The caller of COMMON names its own pieces, and compares the digest with that of its own rows. If
- * they differ, a piece was sent twice, and it asks for ALL. It does so too if a host before 0.7.0
- * refuses a form with TSR_EPROTO. A host of the first release answers TSR_ENOTSUP, and gets no
- * pieces. */
+ * they differ, a piece was sent twice, and it asks for ALL. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -208,7 +206,7 @@ static void on_reply(struct peer_call *call, int status, struct peer_bytes head,
     } else if (status == 0) {
         f->set.hosts[f->set.host_count++] = call->host_id;
     }
-    if (status == TSR_EPROTO && form > LIST_ALL && f->cb != NULL) {
+    if (status == TSR_EPROTO && form == LIST_COMMON && f->cb != NULL) {
         ask_for_all(f, call);
         return;
     }

@@ -1,7 +1,7 @@
 /* Chooses the hosts for a piece: this one if it can store pieces, and the best others for the
- * image. Each host is probed first, because hosts of the first release keep no pieces, and a host
- * may have died a moment ago. Hosts that fail the probe are replaced until all pass. If too few
- * remain, those that are recorded as down are probed too, because that record may be wrong.
+ * image. Each host is probed first, because it may have died a moment ago. Hosts that fail the
+ * probe are replaced until all pass. If too few remain, those that are recorded as down are probed
+ * too, because that record may be wrong.
  *
  * Hosts that have room for the rest of the upload come first, because they can keep the image.
  *

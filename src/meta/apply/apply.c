@@ -361,7 +361,7 @@ static int run(struct apply *a, struct fsm_command *c, const json_t *cmd)
 }
 
 /* Adds the last member "by" to the outcome's text: who asked (identity/repeat.h). The texts are not
- * part of the state's digest, so hosts of the first release may leave it out. */
+ * part of the state's digest, and those that the first release stored lack it. */
 static int add_asker(struct result_record *r, const char *by, char **text_out)
 {
     enum { ASKER_MAX = 64 };

@@ -1,5 +1,4 @@
-/* The commands that say in which form an image's data is stored (model/image_form.h). Hosts before
- * 0.8.0 stop at them, so none of those ever has the record of a mapped image. */
+/* The commands that say in which form an image's data is stored (model/image_form.h). */
 #include <string.h>
 
 #include "meta/apply/apply.h"

@@ -1,6 +1,5 @@
 /* The disk format of an image that has its data already: for one that was declared `raw` and is
- * something else. Who sends the command has looked at the data. Hosts of the first release do not
- * know it: cluster/formats.c sees to it that there is none when it is sent. */
+ * something else. Who sends the command has looked at the data. */
 #include "meta/apply/apply.h"
 
 int apply_image_format(struct apply *a, const json_t *cmd)

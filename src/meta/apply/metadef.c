@@ -1,7 +1,6 @@
 /* Changes of a namespace of metadata definitions whose entries are records of their own. Such a
  * command does what dir.put or dir.delete does with the namespace's record, and changes entries as
- * well. Hosts of the first release do not know it: image/metadef/entries.c sends it only when there
- * are none. */
+ * well. */
 #include <string.h>
 
 #include "meta/apply/apply.h"

@@ -1,5 +1,4 @@
-/* The commands of migrations and mirrors. Older hosts do not know them, so cluster/origins.c sends
- * them only when there are none. */
+/* The commands of migrations and mirrors. */
 #include <string.h>
 
 #include "meta/apply/apply.h"

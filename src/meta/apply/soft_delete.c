@@ -1,5 +1,4 @@
-/* Commands that delete an image for a while only, bring it back, and delete it for good. Older
- * hosts do not know them, so delete_delay can only be set when there are none. */
+/* Commands that delete an image for a while only, bring it back, and delete it for good. */
 #include "tessera/meta/soft_delete.h"
 
 #include <string.h>

@@ -23,8 +23,7 @@ enum {
     V4_AT = 12,
     ALL_BITS = 128,
     TRIES = 5,
-    LOOPBACK = 1,        /* its index in every network namespace */
-    UNMARKED_LIFE_S = 2, /* version 0.2.0 set the address for so long, and without the mark */
+    LOOPBACK = 1, /* its index in every network namespace */
 };
 
 bool virtual_ip_v4(const struct network *ip)
@@ -94,11 +93,6 @@ static int scan_free(const struct network *ip, int only, struct scan *out, struc
     }
     moving_stays(ip);
     (void)if_indextoname((unsigned)out->foreign.index, name);
-    if (out->foreign.life_s <= UNMARKED_LIFE_S) {
-        return err_set(
-            err, TSR_EBUSY,
-            "interface %s has it for a few more seconds, probably from an older tesserad", name);
-    }
     return err_set(err, TSR_ECONFLICT,
                    "it is this host's own address, on interface %s: Tessera did not set it, and "
                    "leaves it alone",

@@ -40,6 +40,9 @@ const json_t *command(const char *op);
 /* An image of @mib whose data is on these hosts. */
 void image_on(unsigned n, unsigned mib, const char *replicas);
 
+/* From now on, @host reports that it has found no room for the @mib of image @n. */
+void refuses(unsigned host, unsigned n, unsigned mib);
+
 /* --- life ----------------------------------------------------------------------------------- */
 
 void leads(bool lead);

@@ -37,7 +37,7 @@ static void an_upload_needs_a_working_path_to_enough_hosts(void **state)
 {
     (void)state;
     service_open(2, 2);
-    check_str(answer("upload"), "yes"); /* host2 reports no probes, like an earlier release */
+    check_str(answer("upload"), "yes");
     w.hosts[2].loses_data = true;
     passes(20000);
     check_str(answer("upload"), "partly");
@@ -131,8 +131,7 @@ static void the_endpoint_leaves_a_host_that_reaches_no_other(void **state)
 
 static void system_disk_hangs(unsigned host)
 {
-    w.hosts[host].told = json_pack("{s:[{s:s,s:s,s:s}]}", "notices", "code", "DISK_ERRORS",
-                                   "reason", "system_disk", "text", "it hangs");
+    w.hosts[host].told = json_pack("{s:b}", "system_disk_hangs", true);
     passes(1000);
 }
 
@@ -147,11 +146,10 @@ static void an_upload_needs_a_majority_whose_disks_take_writes(void **state)
     service_close();
 }
 
-static void own_disk_hangs(void *arg, json_t *warnings)
+static void own_disk_hangs(void *arg, json_t *report)
 {
     (void)arg;
-    json_array_append_new(warnings, json_pack("{s:s,s:s,s:s}", "code", "DISK_ERRORS", "reason",
-                                              "system_disk", "text", "it hangs here"));
+    json_set_bool(report, "system_disk_hangs", true);
 }
 
 static bool is_left_out(void)
@@ -166,7 +164,7 @@ static void a_hung_disk_turns_clients_away_only_beside_a_better_host(void **stat
     (void)state;
     service_open(3, 3);
     check(!is_left_out());
-    w.c->o.warn = own_disk_hangs;
+    w.c->o.on_report = own_disk_hangs;
     system_disk_hangs(2);
     passes(1000);
     check(is_left_out());

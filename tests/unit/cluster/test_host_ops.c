@@ -360,7 +360,7 @@ static void what_the_leader_decides_is_passed_to_it(void **state)
     check_code(answered(1000), TSR_ECONFLICT);
     check_str(last.why, "not now");
     w.call_code = TSR_ENOENT;
-    w.call_answer = "{'error':'no such method'}";
+    w.call_answer = "{'error':'no such method','reason':'unknown_request'}";
     ask("image.replicas", "{}");
     check_code(answered(1000), TSR_ENOTSUP);
     check_str(last.why, "the leader runs an older version, which cannot do that: upgrade it first");

@@ -101,18 +101,18 @@ static void a_drain_that_waits_says_for_what(void **state)
         {"[3]", 3, false, "waiting",
          "Waiting until these hosts are up and not in maintenance: host3."},
         {"[3]", 0, true, "waiting",
-         "No other host has room for 1 image: add a disk or a host. Host host2 lacks up to 74 "
+         "No other host has room for 1 image: add a disk or a host. Host host1 lacks up to 74 "
          "MiB."},
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         service_open(3, 3);
-        image_on(1, 10, rows[i].on);
-        ask("host.drain", "{'host':'host3'}");
-        check_ok(answered(9000));
-        for (unsigned id = 1; id <= 2 && rows[i].full; id++) {
+        if (rows[i].full) {
             w.disk.available_bytes = 0;
-            w.hosts[id].told = json_pack("{s:i,s:i}", "available_bytes", 0, "replicas_no_room", 1);
+            w.hosts[2].told = json_pack("{s:i}", "available_bytes", 0);
+            passes(1000);
         }
+        image_on(1, 10, rows[i].on);
+        check_ok(run(&w.s, "{'op':'host.update','id':3,'set':{'drain':true}}"));
         w.hosts[rows[i].down].silent = true;
         passes(DOWN_MS + 1000);
         check_reason("drain-3", rows[i].state, rows[i].why);
@@ -132,8 +132,8 @@ static bool is_placed_on(unsigned host)
     return json_str(json_obj(record, "replicas"), id) != NULL;
 }
 
-/* @needs: MiB for the first image; 0: the host does not complain. An @older one gives no figure. */
-static void reports_room(unsigned host, int64_t mib, int64_t needs, bool older)
+/* @needs: MiB for the first image; 0: the host does not complain. */
+static void reports_room(unsigned host, int64_t mib, int64_t needs)
 {
     char manifest[65] = "";
     memset(manifest, 'a', 56);
@@ -147,41 +147,39 @@ static void reports_room(unsigned host, int64_t mib, int64_t needs, bool older)
                            : json_pack("[{s:s,s:I,s:I}]", "manifest", manifest, "low",
                                        (json_int_t)needs << 20, "high", (json_int_t)needs << 20);
     json_set_int(told, "replicas_missing", needs > 0);
-    json_object_set_new(told, older ? "unknown" : "refused_replicas", refusals);
+    json_object_set_new(told, "refused_replicas", refusals);
 }
 
 /* The image takes 120 MiB, and took 40 where it was compressed. */
 static void a_replica_tries_each_host_once_and_waits_for_the_missing_room(void **state)
 {
     (void)state;
-    for (int older = 0; older < 2; older++) {
-        char prefix[57] = "";
-        memset(prefix, 'a', 56);
-        service_open(3, 3);
-        check_ok(run(&w.s, "{'op':'setting.put','name':'replicas','value':2}"));
-        reports_room(2, 60, 0, older);
-        reports_room(3, 90, 0, older);
-        passes(1000);
-        image_on(1, 120, "[1]");
-        check_ok(run(&w.s, "{'op':'image.stored','manifest':'%s00000001','bytes':%d}", prefix,
-                     40 << 20));
-        passes(35000);
-        check(is_placed_on(3) && !is_placed_on(2));
-        reports_room(3, 90, 120, older);
-        passes(3000);
-        check(is_placed_on(2) && !is_placed_on(3));
-        reports_room(3, 90, 0, older); /* it has forgotten the image */
-        reports_room(2, 60, 120, older);
-        passes(3000);
-        unsigned changes = applied("image.place");
-        passes(70000);
-        check_int(applied("image.place"), changes);
-        check_reason("repair-2", "waiting", "The host has no room. Host host2 lacks up to 60 MiB.");
-        reports_room(3, 120, 0, older);
-        passes(3000);
-        check(is_placed_on(3) && !is_placed_on(2));
-        service_close();
-    }
+    char prefix[57] = "";
+    memset(prefix, 'a', 56);
+    service_open(3, 3);
+    check_ok(run(&w.s, "{'op':'setting.put','name':'replicas','value':2}"));
+    reports_room(2, 60, 0);
+    reports_room(3, 90, 0);
+    passes(1000);
+    image_on(1, 120, "[1]");
+    check_ok(
+        run(&w.s, "{'op':'image.stored','manifest':'%s00000001','bytes':%d}", prefix, 40 << 20));
+    passes(35000);
+    check(is_placed_on(3) && !is_placed_on(2));
+    reports_room(3, 90, 120);
+    passes(3000);
+    check(is_placed_on(2) && !is_placed_on(3));
+    reports_room(3, 90, 0); /* it has forgotten the image */
+    reports_room(2, 60, 120);
+    passes(3000);
+    unsigned changes = applied("image.place");
+    passes(70000);
+    check_int(applied("image.place"), changes);
+    check_reason("repair-2", "waiting", "The host has no room. Host host2 lacks up to 60 MiB.");
+    reports_room(3, 120, 0);
+    passes(3000);
+    check(is_placed_on(3) && !is_placed_on(2));
+    service_close();
 }
 
 /* Its report is older than the setting, and the next one no longer names the image. */
@@ -189,11 +187,11 @@ static void a_refusal_from_before_compression_is_not_remembered(void **state)
 {
     (void)state;
     service_open(2, 2);
-    reports_room(2, 60, 120, false);
+    reports_room(2, 60, 120);
     json_set_bool(json_array_get(json_arr(w.hosts[2].told, "refused_replicas"), 0), "plain", true);
     check_ok(run(&w.s, "{'op':'setting.put','name':'compress_images','value':true}"));
     passes(3000);
-    reports_room(2, 60, 0, false);
+    reports_room(2, 60, 0);
     passes(1000);
     image_on(1, 120, "[1]");
     passes(35000);

@@ -93,6 +93,9 @@ static void a_drain_is_refused_for_images_that_fit_nowhere(void **state)
     (void)state;
     enum { GIB_IN_MIB = 1024 };
     open_with_two_replicas(3);
+    refuses(2, 4, 800 * GIB_IN_MIB);
+    refuses(3, 4, 800 * GIB_IN_MIB);
+    passes(2000);
     image_on(1, 600 * GIB_IN_MIB, "[1,3]");
     image_on(2, 700 * GIB_IN_MIB, "[1,3]");
     image_on(3, 10, "[1,3]");
@@ -133,7 +136,6 @@ static void a_drain_begins_if_another_host_has_enough_of_the_chunks(void **state
     } rows[] = {
         {0, 0, TSR_ECONFLICT}, {30, 0, TSR_ECONFLICT}, {40, TSR_EIO, TSR_ECONFLICT}, {40, 0, 0}};
     open_with_two_replicas(3);
-    w.hosts[2].told = json_pack("{s:[]}", "refused_replicas");
     image_on(1, 600 * 1024, "[1,3]");
     passes(3000);
     for (size_t i = 0; i < array_len(rows); i++) {

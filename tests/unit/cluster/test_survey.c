@@ -80,6 +80,9 @@ static void who_asks_the_same_gets_the_whole_answer(void **state)
     service_open(4, 3);
     w.o.replicas = 2;
     cluster_reconfigure(w.c, &w.o);
+    refuses(2, 3, 600 * GIB_IN_MIB);
+    refuses(4, 3, 600 * GIB_IN_MIB);
+    passes(2000);
     image_on(1, 10, "[1,3]");
     image_on(2, 10, "[3]");
     ask("host.drain", "{'host':'host3'}");

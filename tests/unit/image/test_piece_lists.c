@@ -7,7 +7,6 @@ static peer_handler_fn serve_list;
 static void (*send_reply)(struct peer_request *req, int code, struct peer_bytes head,
                           struct peer_bytes body);
 static size_t listed_bytes;
-static bool older_hosts;
 
 static void count_reply(struct peer_request *req, int code, struct peer_bytes head,
                         struct peer_bytes body)
@@ -18,10 +17,6 @@ static void count_reply(struct peer_request *req, int code, struct peer_bytes he
 
 static void count_list(void *arg, struct peer_request *req)
 {
-    if (older_hosts && req->head.size != PIECE_LIST_HEAD) {
-        peer_reply(req, TSR_EPROTO, (struct peer_bytes){0}, (struct peer_bytes){0});
-        return;
-    }
     send_reply = req->reply;
     req->reply = count_reply;
     serve_list(arg, req);
@@ -30,7 +25,6 @@ static void count_list(void *arg, struct peer_request *req)
 static int setup(void **state)
 {
     site_open(state);
-    older_hosts = false;
     s.w.limits.image_size_cap = PIECES * PIECE;
     for (unsigned id = 1; id <= HOSTS; id++) {
         serve_list = s.w.c.services[id].handlers[PEER_PIECE_LIST].fn;
@@ -108,7 +102,7 @@ static void compare_lists(unsigned host, const struct pieces_upload *upload, uin
     piece_set_free(&range);
 }
 
-/* Random pieces, some of them sent twice, among hosts of this and of older releases. */
+/* Random pieces, some of them sent twice. */
 static void short_lists_agree_with_the_whole_one(void **state)
 {
     (void)state;
@@ -120,7 +114,6 @@ static void short_lists_agree_with_the_whole_one(void **state)
         uint32_t number = (uint32_t)(virtual_random(&s.w.c.v) % upload.count);
         check_ok(put(1 + step % HOSTS, &u, number, step));
         virtual_sleep(&s.w.c.v, 100);
-        older_hosts = step % 3 == 0;
         for (unsigned host = 1; host <= HOSTS; host++) {
             compare_lists(host, &upload, number);
         }

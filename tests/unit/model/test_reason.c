@@ -50,34 +50,16 @@ static void each_reason_arrives_whatever_the_words_are(void **state)
     check_int(of_reply(503, misleading, "of_a_later_version"), REASON_NONE);
 }
 
-static void older_hosts_are_understood_by_their_words(void **state)
+static void glance_and_caches_are_understood_by_their_words(void **state)
 {
     (void)state;
-    char id[ERR_ID_SIZE];
-    check_int(of_reply(503, "there is no leader at the moment: if", NULL), REASON_NO_LEADER);
-    check_int(of_reply(409, "there is no leader at the moment", NULL), REASON_NONE);
+    check_int(of_reply(503, "This cache is not part of a cluster yet.", NULL), REASON_NO_CLUSTER);
+    check_int(of_reply(409, "This cache is not part of a cluster yet.", NULL), REASON_NONE);
     check_int(of_reply(413, "The limit of 3 is reached.", NULL), REASON_LIMIT);
     check_int(of_reply(413, "No host has room.", NULL), REASON_NO_ROOM);
     check_int(of_reply(413, NULL, NULL), REASON_NONE); /* a proxy */
-    json_auto_t *result = json_pack("{s:s}", "error", "no such method");
-    check_int(reason_of_peer(TSR_ENOENT, result), REASON_UNKNOWN_REQUEST);
-    check(old_text_upload("in pieces (upload " ID "). Continue", id));
-    check_str(id, ID);
-    check(!old_text_upload("in pieces (upload ../../x)", id));
     check(old_text_log_is_error("2026-01-01T00:00:00.000Z ERROR api a"));
     check(!old_text_log_is_error("2026-01-01T00:00:00.000Z INFO event \"an ERROR here\""));
-}
-
-static void an_old_warning_gets_its_host(void **state)
-{
-    (void)state;
-    json_auto_t *own = json_pack("{s:s}", "text", "host a: this host b");
-    json_auto_t *other = json_pack("{s:s}", "text", "host ab: x");
-    old_text_warning(own, "a");
-    old_text_warning(other, "a");
-    check_str(json_str(own, "host"), "a");
-    check_str(json_str(own, "detail"), "this host b");
-    check_int(json_object_size(other), 1);
 }
 
 static void an_old_change_is_read_whole_or_not_at_all(void **state)
@@ -134,8 +116,7 @@ static void a_warning_has_its_fields(void **state)
 
 TEST_MAIN(cmocka_unit_test(a_reason_belongs_to_one_failure),
           cmocka_unit_test(each_reason_arrives_whatever_the_words_are),
-          cmocka_unit_test(older_hosts_are_understood_by_their_words),
-          cmocka_unit_test(an_old_warning_gets_its_host),
+          cmocka_unit_test(glance_and_caches_are_understood_by_their_words),
           cmocka_unit_test(an_old_change_is_read_whole_or_not_at_all),
           cmocka_unit_test(parts_lose_nothing_and_miss_no_id),
           cmocka_unit_test(a_warning_has_its_fields))

@@ -76,15 +76,12 @@ int migration_each_origin(struct migration *m, int (*fn)(void *arg, const json_t
 {
     site_link_auto_t link = site_link_new(&m->target);
     char marker[64] = "";
-    char_auto_t *from =
-        connection_encode(m->source.origin); /* for older hosts, which ignore "all" */
     do {
         char path[1024];
         json_auto_t *page = NULL;
         json_t *image;
         size_t i;
-        (void)snprintf(path, sizeof(path), "/v1/origins?all=true&from=%.800s&marker=%s", from,
-                       marker);
+        (void)snprintf(path, sizeof(path), "/v1/origins?all=true&marker=%s", marker);
         int status = site_call(&link, "GET", path, NULL, &page, err);
         if (status != 200) {
             return status < 0 ? status : TSR_EFORBIDDEN;

@@ -49,7 +49,6 @@ static int ask(struct survey *s)
             item->why = strdup(json_string_value(why));
         }
     }
-    /* Older hosts do not report all of these. */
     s->m->rules = (struct rules){.raw_strict = json_bool(answer, "raw_strict", false),
                                  .keeps_odd = json_bool(answer, "keeps_odd", false),
                                  .nova_strict = json_bool(answer, "nova_strict", false),

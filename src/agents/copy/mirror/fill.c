@@ -1,9 +1,9 @@
 /* Gives a copy its data as an upload in pieces (docs/uploads.md). The cluster keeps the pieces, so
  * any later run on any host continues with those that are missing.
  *
- * A piece goes as its manifest and the chunks that the cluster lacks. If the cluster is older, or
- * has another chunk_bytes, it goes as its bytes. A mapped image keeps its stored form if both sites
- * agree to that (ADR 0030). */
+ * A piece goes as its manifest and the chunks that the cluster lacks. If the cluster refuses that,
+ * as with another chunk_bytes, it goes as its bytes. A mapped image keeps its stored form if both
+ * sites agree to that (ADR 0030). */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -49,8 +49,9 @@ static void leave_out_zeros(char *data, size_t size, struct piece_data *out)
     }
 }
 
-int mirror_put(struct site_link *here, const char *path, struct http_client_request *request,
-               struct err *err)
+/* Sends image data. TSR_ECONFLICT: another run has sealed or completed the upload. */
+static int put_data(struct site_link *here, const char *path, struct http_client_request *request,
+                    struct err *err)
 {
     struct http_client_reply reply = {0};
     struct err why = {0};
@@ -97,7 +98,7 @@ static int send_bytes(struct filling *f, const struct manifest_piece *piece, str
     struct retry retry = retry_begin(RETRY_BROKEN_DATA);
     int rv;
     do {
-        rv = mirror_put(f->here, pieces_protocol_path(f->id, "/pieces", path), &request, err);
+        rv = put_data(f->here, pieces_protocol_path(f->id, "/pieces", path), &request, err);
     } while (retry_again(&retry, rv));
     return rv;
 }
@@ -306,8 +307,6 @@ static int copy_form(struct filling *f, bool stored, struct err *err)
     rv = find_upload(f, err);
     if (rv == 0) {
         rv = run_upload(f, err);
-    } else if (rv == TSR_ENOTSUP) {
-        rv = mirror_put_stored(f->here, &f->gather, f->image, err);
     }
     if (rv == 0 && chunks->has_places) {
         places_add(&chunks->places, id, &f->gather.manifest);
@@ -321,7 +320,7 @@ int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, 
     if (json_int(image, "size", -1) == 0) {
         char path[128];
         (void)snprintf(path, sizeof(path), "/v2/images/%.64s/file", json_str_or(image, "id", ""));
-        return mirror_put(here, path, &(struct http_client_request){.body = ""}, err);
+        return put_data(here, path, &(struct http_client_request){.body = ""}, err);
     }
     bool may_be_mapped = json_str(image, IMAGE_FORM_SERVER) != NULL &&
                          strcmp(json_str_or(image, "os_hash_algo", ""), "sha512") == 0;

@@ -104,7 +104,7 @@ int mirror_tell(struct site_link *here, const char *cluster, const char *event, 
     json_set_str(body, "event", event);
     (void)snprintf(path, sizeof(path), "/v1/mirror/sources/%.64s", cluster);
     int status = site_call(here, "POST", path, body, out, err);
-    return status == 404 ? 0 : migration_code(status);
+    return migration_code(status);
 }
 
 const json_t *mirror_remembered(const json_t *history, const char *cluster)

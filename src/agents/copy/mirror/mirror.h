@@ -114,7 +114,7 @@ int mirror_mark(struct mirror *mi, struct site_link *here, const char *id, json_
                 struct err *err);
 /* Tells this cluster of an @event with the source @cluster: "run", "way_back" or "promotion". Takes
  * @more, which has further members or is NULL. *out, which may be NULL, is what the cluster then
- * remembers. Hosts before version 0.6.0 remember nothing, which is no failure. */
+ * remembers. */
 int mirror_tell(struct site_link *here, const char *cluster, const char *event, json_t *more,
                 json_t **out, struct err *err);
 /* What the cluster with this @history remembers about its source @cluster, or NULL. */
@@ -187,15 +187,6 @@ extern const char mirror_former_owner[];
 
 /* fill.c: gives a queued copy the data of @image, or continues with that. */
 int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, struct err *err);
-/* Sends image data. TSR_ECONFLICT: another run has sealed or completed the upload. */
-int mirror_put(struct site_link *here, const char *path, struct http_client_request *request,
-               struct err *err);
-
-/* stored.c: sends the stored form @g of @image in one request. TSR_ENOTSUP: the copy needs the
- * plain bytes instead. */
-struct gather;
-int mirror_put_stored(struct site_link *here, struct gather *g, const json_t *image,
-                      struct err *err);
 
 /* summary.c: returns [{id, name, code, why}] of the images that the way back takes over, or else
  * of those that stay. */

@@ -76,7 +76,7 @@ static enum way_back find_part(const struct mirror *mi, json_t *failed_over)
         to_adopt = to_adopt || (ours_before && is_own(o));
         to_copy = to_copy || (ours_before && o->here == HERE_NOTHING);
     }
-    /* A source before version 0.6.0 does not say why it has promoted. */
+    /* A promotion by a version before 0.6.0 has not recorded its reason. */
     bool taken_back =
         json_int(theirs, "promoted_at", 0) > 0 ? failover_of(theirs) == 0 : failover_of(ours) > 0;
     if (taken_back) {

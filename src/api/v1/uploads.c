@@ -94,7 +94,6 @@ static bool read_flag(struct api_req *r, const char *name, unsigned flag, unsign
     return true;
 }
 
-/* The options are parameters, because older hosts refuse a body with other members. */
 static void start(struct api_req *r)
 {
     const char *image = json_str(r->body, "image");

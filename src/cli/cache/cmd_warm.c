@@ -62,7 +62,7 @@ static void warn_of_private_images(const json_t *order)
 }
 
 /* A cache may have died since it last reported, so "done" counts only in a report of the last
- * @waited_ms. Hosts before version 0.4.0 do not tell a report's age. */
+ * @waited_ms. */
 static void doubt_old_reports(json_t *order, uint64_t waited_ms)
 {
     json_t *caches = json_arr(order, "caches"), *cache;

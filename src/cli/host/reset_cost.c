@@ -48,8 +48,7 @@ struct reset_cost reset_cost_of(const json_t *status, const json_t *known, bool 
             return (struct reset_cost){false, ""};
         }
         if (is(item, "code", WARNING_GENERATION_SPLIT) && is(item, "reason", "superseded")) {
-            /* 0.8.0 only names the other host, for as long as that one answers. */
-            bool serves = json_bool(item, "other_serves", json_str(item, "separate_host") != NULL);
+            bool serves = json_bool(item, "other_serves", false);
             return (struct reset_cost){true, serves ? superseded : last_host};
         }
     }

@@ -7,8 +7,7 @@
 
 /* Appends {image, deleted_at, purge_at} for each of them to @entries, the last deleted first. */
 int deleted_read_all(struct cli *cli, json_t *entries);
-/* Calls @fn for each of them that has data, until it fails. A cluster of an older version has none.
- */
+/* Calls @fn for each of them that has data, until it fails. */
 int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
                  void *arg);
 /* The image among @entries with this id, name, or start or end of an id. A name means only an image

@@ -36,14 +36,14 @@ struct run {
 
 /* --- the two sides -------------------------------------------------------------------------- */
 
-/* Hosts before 0.8.0 answer 404, and know of no registration. The copy does not depend on it. */
+/* The copy does not depend on the registration. */
 static void find_registration(struct migration *m, struct site_link *target)
 {
     json_auto_t *answer = NULL;
     struct err err = {0};
     int got = site_call(target, "GET", "/v1/keystone/registrations", NULL, &answer, &err);
     late_begin(&m->late, &m->source, got == 200 ? answer : NULL);
-    if (got != 200 && got != 404) {
+    if (got != 200) {
         (void)fprintf(stderr,
                       "tessera: warning: this run cannot tell whether Glance has accepted images "
                       "since `tessera keystone register`: %s\n",

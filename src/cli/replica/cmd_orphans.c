@@ -222,11 +222,8 @@ static void print_removed(const struct survey *s)
         format_bytes(json_int(orphan, "size", -1), size);
         (void)printf("removed %s (%s)\n", manifest, size);
     }
-    (void)puts(json_object_size(s->listings) == json_array_size(s->rows)
-                   ? "While such data is in the trash, `tessera orphans --recover DIGEST` "
-                     "brings it back."
-                   : "Hosts of version 0.4.0 and later keep such data in the trash, and older ones "
-                     "delete it at once.");
+    (void)puts("While such data is in the trash, `tessera orphans --recover DIGEST` brings it "
+               "back.");
 }
 
 /* A host that is away follows the order when it is back, and deletes data that nobody has seen. */

@@ -19,10 +19,7 @@ static const char *why_not_now(const json_t *host)
     if (json_obj(report, "scrub") != NULL) {
         return NULL;
     }
-    /* Both abilities came with the same release. */
-    return json_bool(report, "confirms", false)
-               ? "is still starting, and begins when it is ready"
-               : "runs an older version, which cannot scrub its data: upgrade it first";
+    return "is still starting, and begins when it is ready";
 }
 
 bool cmd_scrub_host_has_images(const json_t *host)
@@ -84,7 +81,7 @@ static void scrub_row(struct table *t, const json_t *host)
     const json_t *shown = now != NULL ? now : last;
     char state[16] = "waits", begun[20], next[20], bytes[32], damaged[32];
     if (scrub == NULL) {
-        (void)snprintf(state, sizeof(state), "?"); /* of a witness, or an older version */
+        (void)snprintf(state, sizeof(state), "?"); /* of a witness, or a host that starts */
     } else if (now != NULL) {
         (void)snprintf(state, sizeof(state), "%lld %%%s", (long long)json_int(now, "percent", 0),
                        json_bool(scrub, "paused", false) ? " paused" : "");

@@ -91,7 +91,7 @@ int pieces_compare_file(struct pieces *p);
 int pieces_compare_sent(struct pieces *p);
 /* 0: a complete upload with this @digest has exactly the file. */
 int pieces_compare_digest(struct pieces *p, const char *digest);
-/* The same for its active @image, because hosts of older versions show no digest. */
+/* The same for its active @image, for when the upload shows no digest. */
 int pieces_compare_image(struct pieces *p, const json_t *image);
 /* Borrowed; NULL: the image has none. */
 const char *image_sha512(const json_t *image);

@@ -45,7 +45,7 @@ static enum likeness compare_image(struct pieces *p, const char *id, const json_
     return json_equal(theirs, ours) ? SAME_WISHES : SAME_NAME;
 }
 
-/* Compares every piece that has arrived. Older versions give an upload no fingerprint, and then
+/* Compares every piece that has arrived. Other clients may give an upload no fingerprint, and then
  * only its pieces say whose it is. */
 static bool upload_fits(struct pieces *p, const json_t *upload)
 {

@@ -3073,6 +3073,10 @@ paths:
       summary: List the project's unfinished uploads
       x-access: user
       parameters:
+      - name: owner
+        in: query
+        description: For administrators, the id of another project whose uploads are listed. Hosts of 1.1.0 ignore it.
+        schema: {type: string}
       - name: can_stage
         in: query
         description: With true, the reply has the field of this name.
@@ -3665,7 +3669,7 @@ paths:
       x-access: user
       parameters:
       - {name: project, in: query, description: A name or an id., schema: {type: string}}
-      - {name: user, in: query, description: A name or an id., schema: {type: string}}
+      - {name: user, in: query, description: 'A name or an id. For a caller who may look users up, the reply is 404 if nobody has the name, and 409 if it fits several.', schema: {type: string}}
       - name: interface
         in: query
         schema: {type: string, enum: [public, internal, admin]}

@@ -171,16 +171,16 @@ def doubts(results, admin, nova):
 def hidden_kernels(results, admin, nova):
     server = nova.servers["west"][0]
     for part, form in (("kernel", "aki"), ("ramdisk", "ari")):
-        admin(f"head -c 4096 /dev/urandom >part; tessera image upload part --name lone --disk-format {form} --container-format {form}")
+        lone = admin(f"head -c 4096 /dev/urandom >part; tessera image upload part --name lone --disk-format {form} --container-format {form}").strip()
         results.check(f"a {part} that no server has is unused", "lone" in admin.names("--unused"))
         del server[f"OS-EXT-SRV-ATTR:{part}_id"]
         for words in ("list --unused", "delete --unused --yes", "servers lone"):
             admin.refused(f"tessera image {words}", 3, "unknown whether lone")
-        results.check("a question says that it does not know", "unknown whether" in declined(admin, f"tessera image delete {id_of(admin, 'lone')}"))
+        results.check("a question says that it does not know", "unknown whether" in declined(admin, f"tessera image delete {lone}"))
         results.equal("a filter for other images still works", admin.names("--unused --kind backup"), ["nightly"])
-        admin("tessera image delete lone")
+        admin(f"tessera image delete {lone}")
         admin.refused("tessera image purge --unused --yes", 3, "unknown whether lone")
-        admin("tessera image purge lone")
+        admin(f"tessera image purge {lone}")
         server[f"OS-EXT-SRV-ATTR:{part}_id"] = ""
 
 

@@ -99,6 +99,18 @@ def lookups(site, results):
     site.admin.refused("tessera openrc --user ''", 2, "empty")
 
 
+def default_domain(site, results):
+    staff = site.make("domain", name="staff")
+    site.root("echo secret > secret; tessera project create ops --domain staff;"
+              "tessera user create dave --domain staff --project ops --role admin --password-file secret")
+    login = {"identity": {"methods": ["password"], "password": {"user": {"name": "dave", "domain": {"id": staff}, "password": "secret"}}},
+             "scope": {"project": {"name": "ops", "domain": {"id": staff}}}}
+    token = site.client.call("POST", f"{IDENTITY}/auth/tokens", {"auth": login}, None, False).headers["X-Subject-Token"]
+    made = site.client.call("POST", f"{IDENTITY}/projects", {"project": {"name": "homeless"}}, None, token).json()["project"]
+    results.equal("a project without a domain goes to Default", made["domain_id"], "default")
+    site.root("tessera user delete dave --domain staff --yes")
+
+
 # --- what else goes or stays ---
 
 def roles(site, results):
@@ -293,7 +305,7 @@ def refused_logins(site, results):
 def body(cluster, results):
     site = Site(cluster, results)
     with site.client:
-        for story in (backups, names, passwords, lookups, roles, former_members, previews, limit, interruptions, lost_replies, exports, imports,
+        for story in (backups, names, passwords, lookups, default_domain, roles, former_members, previews, limit, interruptions, lost_replies, exports, imports,
                       uploads, definitions, refused_logins):
             results.note(story.__name__)
             story(site, results)

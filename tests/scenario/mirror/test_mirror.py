@@ -287,7 +287,7 @@ def promotion(s):
     result = s.run("a run with a promoted image and an own one", code=1)
     s.results.equal("it names both", (codes(result, "notes"), codes(result, "problems")), ({image: "promoted"}, {taken: "id_taken"}))
     s.results.equal("and changes neither", (s.here.show(image).json()["k"], s.here.show(taken).json()["name"]), ("v", "ours"))
-    s.run("a run with --adopt", "--adopt")
+    s.run("a run with --adopt", "--adopt", "--yes")
     s.results.equal("the source wins", s.differences([image, taken]), [])
 
     own = upload(s.here, "of the second site", b"own")

@@ -81,7 +81,8 @@ def late_data(first, second, results):
         results.equal("the way back succeeds", code, 0)
         results.equal("it names both images", notes, {ours: "half_copied", theirs: "merged"})
         results.equal("the owner stays", a.image(theirs)["owner"], owner)
-        results.equal("the second site follows again", remarks(forth, "--adopt"), (0, {}, {}))
+        # The way back has not merged the half copied image, so this takes its promotion back.
+        results.equal("the second site follows again", remarks(forth, "--adopt", "--yes"), (0, {}, {}))
         for site in (a, b):
             results.equal("the site has all data", [site.call("GET", f"/v2/images/{i}/file").data for i in (ours, theirs)], [b"first", b"second"])
             results.equal("the image is private there", site.image(theirs)["visibility"], "private")

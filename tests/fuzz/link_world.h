@@ -68,7 +68,7 @@ static inline json_t *link_world_make(struct link_world *w, const json_t *reques
     struct err err = {0};
     json_t *link = NULL;
     fuzz_check(meta_view_open(ctx.meta, &view) == 0);
-    int rv = link_draft(&ctx, view, &caller, image_store_id, request, &link, &err);
+    int rv = link_draft(&ctx, view, &caller, true, image_store_id, request, &link, &err);
     meta_view_close(view);
     if (rv != 0) {
         fuzz_check(rv == TSR_EINVAL && err.msg[0] != '\0' && request != NULL);

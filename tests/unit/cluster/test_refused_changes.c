@@ -19,7 +19,7 @@ static size_t pending(void)
     return w.c->pending;
 }
 
-static void refuses(void)
+static void refuse_changes(void)
 {
     w.change_refused = TSR_EBUSY;
 }
@@ -27,7 +27,7 @@ static void refuses(void)
 static void what_was_refused_is_tried_again(void **state)
 {
     (void)state;
-    service_prepare = refuses;
+    service_prepare = refuse_changes;
     service_open(4, 1);
     service_prepare = NULL;
     check_int(voters(), 1);

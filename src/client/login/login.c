@@ -335,7 +335,10 @@ static const char *certificate_advice(const char *message)
                ? "OS_CACERT or --ca-file must name a readable file with certificates (PEM)."
                : "This computer does not know the authority of that certificate: name its file "
                  "with --ca-file or OS_CACERT. A cluster's own authority is in the ca.pem that its "
-                 "administrators have.";
+                 "administrators have. The named file replaces all that is trusted, so with a "
+                 "Keystone on HTTPS, join ca.pem with the authorities that you already trust, and "
+                 "name the result. On Debian: cat ca.pem /etc/ssl/certs/ca-certificates.crt > "
+                 "cas.pem. docs/certificates.md has lines for any system.";
 }
 
 static bool has_proxy(void)

@@ -185,6 +185,9 @@ void health_discount_pause(struct cluster *c)
     for (size_t i = 0; i < c->health->count; i++) {
         struct host_seen *s = &c->health->seen[i];
         s->first_ms = now - leading_silence_ms(c, s);
+        if (s->rejoined_ms != 0) {
+            s->rejoined_ms = now - leading_since(c, s->rejoined_ms);
+        }
     }
 }
 
@@ -310,6 +313,18 @@ static void set_state(struct cluster *c, struct host_seen *s, const struct host 
     planner_want(c);
 }
 
+/* A host that joins again is recorded as up, but must restart before it can report. Its silence
+ * from before is no new failure, so it has down_ms from then on. It gets no data until it reports.
+ */
+static bool has_just_rejoined(struct cluster *c, struct host_seen *s, const struct host *host)
+{
+    if (s->raft_id != 0 && s->raft_id != host->raft_id) {
+        s->rejoined_ms = cluster_now(c);
+    }
+    s->raft_id = host->raft_id;
+    return s->rejoined_ms != 0 && leading_since(c, s->rejoined_ms) <= c->o.down_ms;
+}
+
 /* Records the host as up or down if its reports say something else than its record. */
 static void assess(struct cluster *c, const struct host *host)
 {
@@ -318,7 +333,8 @@ static void assess(struct cluster *c, const struct host *host)
     if (s == NULL) {
         return;
     }
-    bool silent = id != c->o.self && leading_silence_ms(c, s) > c->o.down_ms;
+    bool rejoined = has_just_rejoined(c, s, host);
+    bool silent = id != c->o.self && !rejoined && leading_silence_ms(c, s) > c->o.down_ms;
     bool up = host->state == HOST_UP;
     bool leaves = pair_host_leaves(c, id), flaps = health_flaps(c, id);
     if (up && (leaves || ((silent || flaps) && !moves_is_cut_off(c)))) {

@@ -17,6 +17,8 @@ struct host_seen {
     uint64_t report_ms;
     /* Silence counts from here or from report_ms, whichever is later (leading.h). */
     uint64_t first_ms;
+    uint64_t raft_id;       /* in its record, when the leader last looked; 0: it has not yet */
+    uint64_t rejoined_ms;   /* when the leader saw that change; 0: it has not */
     uint64_t back_ms;       /* when its reports came again after a silence; 0: there was none */
     unsigned returns;       /* from a silence, since it last reported for suspect_ms without one */
     uint64_t unsteady_ms;   /* when the first of these silences began */

@@ -173,8 +173,8 @@ int fork_finish(struct local_host *h, struct err *err)
         return rv;
     }
     if ((rv = consensus_recover(h->consensus)) == 0 && (rv = apply_batch(h)) == 0) {
-        if (g->restored && store_events(h) != 0) {
-            log_warn("daemon", "the events of the restore cannot be stored");
+        if (store_events(h) != 0) {
+            log_warn("daemon", "the events of the %s cannot be stored", generation_cause(g));
         }
         h->files.forking = false;
         rv = local_host_store_files(h);

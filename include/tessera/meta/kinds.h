@@ -76,7 +76,7 @@
     X(SECRET, "secret", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_authority), LEFT_OUT) \
     X(JOIN_TOKEN, "join_token", DIRECTORY, AT_ONCE, DIR_ALONE, MATTERS, TOLD(tell_token), \
       LEFT_OUT) \
-    X(GENERATION, "generation", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, SILENT, \
+    X(GENERATION, "generation", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_generation), \
       FIELDS("generations drill", "", "")) \
     X(RESTORED, "restored", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_restored), \
       FIELDS("at", "", "")) \

@@ -59,6 +59,9 @@ static void print_host(const json_t *host)
     /* The time is that of the recorded state, and a suspicion is never recorded. */
     print_since("State", state,
                 strcmp(state, "suspect") != 0 ? json_str(host, "state_since") : NULL);
+    if (json_str(host, "last_answer") != NULL) {
+        print_fact("Last answer", json_str(host, "last_answer"));
+    }
     if (json_bool(host, "maintenance", false)) {
         print_since("Maintenance", "on", json_str(host, "maintenance_since"));
     }

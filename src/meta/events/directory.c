@@ -5,6 +5,7 @@
 
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
 
 /* The column `events` of meta/kinds.h. */
 struct telling {
@@ -170,6 +171,32 @@ static void tell_orphans(const struct event_change *c)
 static void tell_restored(const struct event_change *c)
 {
     event_tell(c, "backup.restored", &cluster_object, "The cluster was restored from a backup.");
+}
+
+/* The entry is the lineage (cluster/generation.h), whose first generation has just begun. A restore
+ * has an entry of its own. */
+static void tell_generation(const struct event_change *c)
+{
+    const json_t *newest = json_array_get(json_arr(c->next, "generations"), 0);
+    const char *cause = json_str_or(newest, "cause", "");
+    char name[NOTE_NAME], id[24];
+    struct key key;
+    key_of_number(&key, (uint64_t)json_int(newest, "host", 0));
+    json_auto_t *host = event_record(c->a, DB_HOST, &key);
+    struct event_object o = {
+        .ring = EVENTS_CLUSTER, .type = "host", .id = id, .name = json_str(host, "name")};
+    (void)snprintf(id, sizeof(id), "%lld", (long long)json_int(newest, "host", 0));
+    event_name(o.name != NULL ? o.name : id, name);
+    if (strcmp(cause, "takeover") == 0) {
+        event_tell(c, "cluster.taken_over", &o, "Host %s took over, and goes on alone.", name);
+    } else if (json_object_get(newest, "rollback") != NULL) {
+        event_tell(c, "cluster.recovered", &o,
+                   "Host %s found that the cluster has two histories, and goes on with its own.",
+                   name);
+    } else if (strcmp(cause, "recovery") == 0) {
+        event_tell(c, "cluster.recovered", &o,
+                   "Host %s took over by force, and may lack the other hosts' last changes.", name);
+    }
 }
 
 static void tell_backup(const struct event_change *c)

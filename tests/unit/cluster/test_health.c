@@ -158,9 +158,35 @@ static void a_silent_host_is_recorded_as_down_once(void **state)
     service_close();
 }
 
+static unsigned verdicts_of_a_round(void)
+{
+    json_array_clear(w.commands);
+    health_duty(w.c);
+    sim_run_for(w.sim, 2);
+    now = cluster_now(w.c);
+    return applied("host.state");
+}
+
+static void silence_before_a_rejoin_is_no_new_failure(void **state)
+{
+    (void)state;
+    begin();
+    check_int(verdicts_of_a_round(), 0);
+    heard(2, 2 * DOWN_MS, false);
+    check_ok(run(&w.s, "{'op':'host.add','rejoin':2,'name':'host2','roles':['image'],'api_url':'u',"
+                       "'peer_address':'p','raft_address':'r','version':'1'}"));
+    check_int(verdicts_of_a_round(), 0);
+    check(!placed(2).up); /* it gets no data before it reports */
+    health_seen(w.c, 2)->rejoined_ms -= DOWN_MS + 1;
+    check_int(verdicts_of_a_round(), 1);
+    check_str(json_str(command("host.state"), "state"), "down");
+    service_close();
+}
+
 TEST_MAIN(cmocka_unit_test(a_host_is_fresh_until_the_time_to_suspect_it),
           cmocka_unit_test(a_new_leader_believes_the_record_for_as_long),
           cmocka_unit_test(a_host_that_is_down_is_lost_after_the_time_for_repairs),
           cmocka_unit_test(hosts_that_will_be_switched_off_are_the_last_choice),
           cmocka_unit_test(a_host_that_does_not_lead_goes_by_the_records),
-          cmocka_unit_test(a_silent_host_is_recorded_as_down_once))
+          cmocka_unit_test(a_silent_host_is_recorded_as_down_once),
+          cmocka_unit_test(silence_before_a_rejoin_is_no_new_failure))

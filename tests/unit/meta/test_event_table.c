@@ -1,6 +1,10 @@
 /* What operators read about a command: one event, or none. */
 #include "event_store.h"
 
+#define GENERATION(fields)                                                                         \
+    "{'op':'dir.put','kind':'generation','id':'current','value':{'generations':[{'host':9," fields \
+    "}]}}"
+
 static const struct {
     const char *command, *kind, *text; /* NULL: there is no event */
 } rows[] = {
@@ -102,6 +106,13 @@ static const struct {
      "The hosts were told to delete orphaned data."},
     {"{'op':'dir.put','kind':'restored','id':'r','value':{}}", "backup.restored",
      "The cluster was restored from a backup."},
+    {GENERATION("'cause':'restore'"), NULL, NULL},
+    {GENERATION("'cause':'takeover'"), "cluster.taken_over",
+     "Host 9 took over, and goes on alone."},
+    {GENERATION("'cause':'recovery'"), "cluster.recovered",
+     "Host 9 took over by force, and may lack the other hosts' last changes."},
+    {GENERATION("'cause':'recovery','rollback':0"), "cluster.recovered",
+     "Host 9 found that the cluster has two histories, and goes on with its own."},
     {"{'op':'dir.put','kind':'backup','id':'b','value':{}}", "backup.created",
      "A backup of the cluster was sent."},
     {"{'op':'dir.put','kind':'backup','id':'b','value':{'secrets':true}}", "backup.created",

@@ -26,6 +26,11 @@ static bool is_keyed_change(const struct api_req *r)
            m == HTTP_METHOD_DELETE;
 }
 
+static bool is_replace(const struct api_req *r)
+{
+    return strcmp(r->route->pattern, "/v1/images/{}/replace") == 0;
+}
+
 /* Equal bodies have the same fingerprint, whatever their blanks and the order of their keys. */
 static bool fingerprint(struct api_req *r)
 {
@@ -35,7 +40,10 @@ static bool fingerprint(struct api_req *r)
     if (r->body != NULL && text == NULL) {
         return false;
     }
-    if ((r->route->flags & API_IDENTITY) != 0) { /* the body may contain a password */
+    const char *name = is_replace(r) ? api_param(r, "name") : NULL;
+    if (name != NULL) { /* that route has it in place of a body */
+        digest_of(DIGEST_SHA256, name, strlen(name), hash);
+    } else if ((r->route->flags & API_IDENTITY) != 0) { /* the body may contain a password */
         identity_mac(r->o->identity, text != NULL ? text : "", size, hash);
     } else {
         digest_of(DIGEST_SHA256, text != NULL ? text : "", size, hash);
@@ -81,11 +89,6 @@ bool api_key_set(struct api_req *r)
 static bool is_metadef(const struct api_req *r)
 {
     return strncmp(r->route->pattern, "/v2/metadefs", 12) == 0;
-}
-
-static bool is_replace(const struct api_req *r)
-{
-    return strcmp(r->route->pattern, "/v1/images/{}/replace") == 0;
 }
 
 /* Whether another attempt followed this one. */

@@ -10,6 +10,7 @@
 #include "cli/health/commands.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
@@ -21,6 +22,7 @@ enum {
     WIDTH = 80,
     WHO_WIDTH = 12,
     TEXT_AT = 19 + 2 + WHO_WIDTH + 2, /* behind time and user */
+    ID_END = 8,
     WAIT_S = 20,
     PAUSE_S = 2,
 };
@@ -50,9 +52,22 @@ static size_t line_of(const char *text, size_t width)
     return space > 0 ? space : end;
 }
 
+/* The end of the id of the image that @object names, because all versions of an image have one
+ * name. NULL: it is no image, or has no name, so that the text has the whole id. */
+static const char *id_end(const json_t *object)
+{
+    const char *id = json_str_or(object, "id", "");
+    bool named_image = strcmp(json_str_or(object, "type", ""), "image") == 0 &&
+                       json_str_or(object, "name", "")[0] != '\0' && uuid_valid(id);
+    return named_image ? id + strlen(id) - ID_END : NULL;
+}
+
 static void put_event(const json_t *event)
 {
     const char *at = json_str_or(event, "at", "-"), *text = json_str_or(event, "text", "");
+    const char *end = id_end(json_obj(event, "object"));
+    json_auto_t *with_id = end != NULL ? tsr_need(json_sprintf("%s [%s]", text, end)) : NULL;
+    text = with_id != NULL ? json_string_value(with_id) : text;
     const char *user = json_str(event, "user"), *host = json_str(event, "host");
     const char *who = user != NULL ? user : host != NULL ? host : "-"; /* or over its socket */
     size_t size;

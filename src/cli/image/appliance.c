@@ -151,7 +151,9 @@ static int remove_marks(struct appliance *a)
 static int add_disks(struct appliance *a, const json_t *fields)
 {
     struct upload_options first = *a->o;
-    bool takes_all = first.unpack && first.disk == NULL && first.repeatable;
+    /* --replace needs a single disk. Unless that is known, whoever unpacks must insist on it. */
+    bool takes_all = first.unpack && first.disk == NULL && first.repeatable &&
+                     (!first.replaces || a->local.count == 1);
     first.disk = takes_all ? "1" : first.disk;
     first.name = a->local.name != NULL ? a->local.name : first.name;
     int rv = add_image(a, first, fields);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/image/replace.h"
 #include "cli/image/commands.h"
 #include "cli/image/fields.h"
 #include "cli/image/image_change.h"
@@ -91,14 +92,30 @@ static int apply_edit(struct change *c, json_t *image)
     return rv == CLI_OK ? images_report(c->cli, id, "was changed") : rv;
 }
 
+/* Other changes would be requests of their own, and a refused switch would leave them behind. */
+static int set_replacing(struct cli *cli, const json_t *fields)
+{
+    const char *name = json_str(fields, "name");
+    if (json_object_size(fields) > (name != NULL ? 1 : 0)) {
+        (void)fputs("tessera: --replace goes only with --name. Make the other changes first\n",
+                    stderr);
+        return CLI_USAGE;
+    }
+    int rv = cli_connect_image(cli);
+    return rv == CLI_OK ? replace_with_operand(cli, name) : rv;
+}
+
 int cmd_image_set(struct cli *cli)
 {
     json_auto_t *fields = json_object();
     json_auto_t *patch = json_array();
     json_t *value;
     const char *key;
-    bool good = fields_take(cli, fields) && tags_fit_path(json_arr(fields, "tags")) &&
-                json_object_size(fields) > 0 && cli->argc == 1;
+    bool good = fields_take(cli, fields) && tags_fit_path(json_arr(fields, "tags"));
+    if (good && cli_flag(cli, "--replace")) {
+        return cli->argc == 1 ? set_replacing(cli, fields) : CLI_USAGE;
+    }
+    good = good && json_object_size(fields) > 0 && cli->argc == 1;
     int rv = good ? cli_connect_image(cli) : CLI_USAGE;
     if (rv != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK) {
         return rv;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/image/replace.h"
 #include "cli/image/commands.h"
 #include "cli/image/fields.h"
 #include "cli/image/from_url.h"
@@ -96,7 +97,7 @@ static void warn_of_references(const json_t *inherited)
     }
 }
 
-static int copy(struct cli *cli, json_t *original, json_t *fields)
+static int copy(struct cli *cli, json_t *original, json_t *fields, bool replaces)
 {
     char url[64], id[CLI_IMAGE_ID];
     (void)snprintf(url, sizeof(url), IMPORT_TASK_OWN_SCHEME "/%.36s",
@@ -105,7 +106,8 @@ static int copy(struct cli *cli, json_t *original, json_t *fields)
                                      .format = json_str_or(original, "disk_format", "raw"),
                                      .container = json_str_or(original, "container_format", "bare"),
                                      .sum = &(struct vendor_sum){0},
-                                     .copies = true};
+                                     .copies = true,
+                                     .replaces = replaces};
     json_auto_t *inherited = inherit(original, fields), *image = NULL;
     while (drop_protected(cli, fields, inherited)) {
         /* The service names one property at a time. */
@@ -116,6 +118,9 @@ static int copy(struct cli *cli, json_t *original, json_t *fields)
         return rv;
     }
     json_auto_t *images = tsr_need(json_pack("[O]", image));
+    if (replaces && (rv = replace_publish(cli, images)) != CLI_OK) {
+        return rv;
+    }
     warn_of_references(inherited);
     new_images_print(cli, images);
     return CLI_OK;
@@ -124,7 +129,8 @@ static int copy(struct cli *cli, json_t *original, json_t *fields)
 int cmd_image_copy(struct cli *cli)
 {
     json_auto_t *fields = tsr_need(json_object()), *original = NULL;
-    if (!fields_take(cli, fields) || cli->argc != 1 || json_str(fields, "name") == NULL) {
+    bool good = fields_take(cli, fields), replaces = replace_take(cli, fields);
+    if (!good || cli->argc != 1 || json_str(fields, "name") == NULL) {
         return CLI_USAGE;
     }
     if (json_str(fields, "visibility") == NULL) {
@@ -136,5 +142,5 @@ int cmd_image_copy(struct cli *cli)
         (rv = images_read(cli, cli->argv[0], &original)) != CLI_OK) {
         return rv;
     }
-    return copy(cli, original, fields);
+    return copy(cli, original, fields, replaces);
 }

@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "cli/image/versions.h"
 #include "cli/identity/directory.h"
 #include "cli/image/commands.h"
 #include "cli/image/deleted.h"
@@ -574,6 +575,7 @@ static int import_image(struct cli *cli, struct import_source *from)
     }
     tell_new_owner(cli, from, image);
     tell_new_visibility(from->record, body);
+    versions_tell_newest(cli, image);
     if (from->files->fd < 0) {
         (void)fputs("tessera: warning: the export has no data, so the image is only queued\n",
                     stderr);

@@ -21,6 +21,7 @@
 #include "tessera/base/width.h"
 
 enum { OTHER_COLUMNS = 73 }; /* the width of a list without ids and names */
+enum { STATUS_TEXT = 64 };
 
 /* --- printing ------------------------------------------------------------------------------- */
 
@@ -60,6 +61,16 @@ static bool are_distinct(const json_t *images, int length)
     return json_object_size(seen) == json_array_size(images);
 }
 
+/* Scripts compare the column STATUS with the words of the Image API, so only a terminal gets more.
+ * It has the mark of a hidden image, because a narrow terminal leaves VISIBILITY out. */
+static void format_status(const json_t *image, const json_t *faults, char out[STATUS_TEXT])
+{
+    const struct fault_words *fault = faults_find(faults, image);
+    bool marked = json_bool(image, "os_hidden", false) && isatty(STDOUT_FILENO) == 1;
+    (void)snprintf(out, STATUS_TEXT, "%s%s", fault != NULL ? fault->mark : images_condition(image),
+                   marked ? ", hidden" : "");
+}
+
 /* A terminal gets the day alone if that is enough, and at most a few columns of the owner. */
 static void print_images(const json_t *images, const json_t *names, const json_t *faults)
 {
@@ -73,21 +84,16 @@ static void print_images(const json_t *images, const json_t *names, const json_t
     for (size_t i = 0; i < json_array_size(images); i++) {
         const json_t *image = json_array_get(images, i);
         const char *owner_id = json_str_or(image, "owner", "-");
-        const struct fault_words *fault = faults_find(faults, image);
-        char size[32], created[TIME_TEXT];
+        char size[32], created[TIME_TEXT], status[STATUS_TEXT];
         char_auto_t *owner = tsr_need(strdup(json_str_or(names, owner_id, owner_id)));
         format_bytes(json_int(image, "size", -1), size);
+        format_status(image, faults, status);
         (void)str_copy(created, by_day ? DAY + 1 : sizeof(created),
                        json_str_or(image, "created_at", "-"));
         text_cut(owner, brief ? OWNER_WIDTH : SIZE_MAX);
-        const char *cells[] = {short_id_end(image, length),
-                               json_str(image, "name"),
-                               fault != NULL ? fault->mark : images_condition(image),
-                               size,
-                               json_str(image, "disk_format"),
-                               json_str(image, "visibility"),
-                               created,
-                               owner};
+        const char *cells[] = {
+            short_id_end(image, length),    json_str(image, "name"),       status,  size,
+            json_str(image, "disk_format"), json_str(image, "visibility"), created, owner};
         table_row(t, cells);
     }
     table_print(t);
@@ -158,7 +164,6 @@ static void print_list(struct cli *cli, const struct filter *f, json_t *images)
     } else if (f->wrong) {
         print_wrong(cli, images);
     } else {
-        /* Scripts compare the column STATUS with the words of the Image API. */
         json_auto_t *faults = isatty(STDOUT_FILENO) == 1 ? faults_read(cli, NULL) : NULL;
         print_images(images, names, faults);
         faults_mention_unnamed(faults);

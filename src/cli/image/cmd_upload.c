@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/image/replace.h"
 #include "cli/image/appliance.h"
 #include "cli/image/commands.h"
 #include "cli/image/convert.h"
@@ -99,6 +100,12 @@ static int check_before_work(struct cli *cli, const struct upload_options *o, st
     return upload_run_check(cli, o->run, body, sizes);
 }
 
+static int check_replacement(struct cli *cli, const struct upload_options *o, json_t *fields)
+{
+    int rv = upload_run_connect(cli, o->run, fields);
+    return rv == CLI_OK ? replace_check_first(cli, o->name, fields) : rv;
+}
+
 /* Does all that comes before the image. *@format becomes that of a conversion's result. */
 static int prepare(struct cli *cli, const struct upload_options *o, struct source *s,
                    json_t *fields, const char **format)
@@ -141,7 +148,8 @@ static int upload_source(struct cli *cli, const struct upload_options *o, struct
     json_auto_t *body = NULL;
     const char *format = o->format, *container = o->container != NULL ? o->container : "bare";
     int rv;
-    if ((rv = prepare(cli, o, s, fields, &format)) != CLI_OK ||
+    if ((o->replaces && (rv = check_replacement(cli, o, fields)) != CLI_OK) ||
+        (rv = prepare(cli, o, s, fields, &format)) != CLI_OK ||
         (rv = source_describe(s, o->name, format, container, &body)) != CLI_OK ||
         (rv = upload_run_connect(cli, o->run, fields)) != CLI_OK) {
         return rv;
@@ -260,6 +268,7 @@ int cmd_image_upload(struct cli *cli)
     good = good && fields_take(cli, fields);
     o.unpack = cli_flag(cli, "--unpack") || o.disk != NULL;
     o.strict = cli_flag(cli, "--strict");
+    o.replaces = replace_take(cli, fields);
     if (!good || cli->argc != 1 || !send_choose_wait(&o.stall, minutes)) {
         return CLI_USAGE;
     }
@@ -276,6 +285,9 @@ int cmd_image_upload(struct cli *cli)
                  (o.format == NULL || strcmp(o.format, "vmdk") == 0);
     appliance_step *step = from_url_is_web(o.source) ? from_url_import : upload_file;
     int rv = appliance_upload(cli, &o, fields, step, images);
+    if (rv == CLI_OK && o.replaces) {
+        rv = replace_publish(cli, images);
+    }
     if (rv == CLI_OK) {
         new_images_print(cli, images);
     }

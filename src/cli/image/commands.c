@@ -24,18 +24,19 @@
         CLI_FLAG("--dry-run", "Show the images, and change nothing"),      \
         CLI_FLAG("--yes", "Do not ask; a filter needs this without a terminal")
 /* What upload and copy share (fields.h). */
-#define NEW_IMAGE_OPTIONS                                                                \
-    CLI_REPEATED("--property", "KEY=VALUE", "Set a property; can be repeated"),          \
-        CLI_REPEATED("--tag", "TAG", "Add a tag; can be repeated"),                      \
-        CLI_VALUE("--min-disk", "SIZE",                                                  \
-                  "Require this much disk, such as 10G (a plain number is GiB)"),        \
-        CLI_VALUE("--min-ram", "SIZE",                                                   \
-                  "Require this much memory, such as 2G (a plain number is MiB)"),       \
-        CLI_FLAG("--public", "Show it to all projects (administrators only)"),           \
-        CLI_FLAG("--community", "Let all projects use it, without listing it for them"), \
-        CLI_FLAG("--shared", "Show it to the projects that you share it with"),          \
-        CLI_FLAG("--private", "Show it only to its own project"),                        \
-        CLI_VALUE("--owner", "PROJECT", "Give it to this project (administrators only)")
+#define NEW_IMAGE_OPTIONS                                                                 \
+    CLI_REPEATED("--property", "KEY=VALUE", "Set a property; can be repeated"),           \
+        CLI_REPEATED("--tag", "TAG", "Add a tag; can be repeated"),                       \
+        CLI_VALUE("--min-disk", "SIZE",                                                   \
+                  "Require this much disk, such as 10G (a plain number is GiB)"),         \
+        CLI_VALUE("--min-ram", "SIZE",                                                    \
+                  "Require this much memory, such as 2G (a plain number is MiB)"),        \
+        CLI_FLAG("--public", "Show it to all projects (administrators only)"),            \
+        CLI_FLAG("--community", "Let all projects use it, without listing it for them"),  \
+        CLI_FLAG("--shared", "Show it to the projects that you share it with"),           \
+        CLI_FLAG("--private", "Show it only to its own project"),                         \
+        CLI_VALUE("--owner", "PROJECT", "Give it to this project (administrators only)"), \
+        CLI_FLAG("--replace", "Once it is active, hide the owner's other images of its name")
 
 const struct cli_command cli_image_commands[] = {
     {
@@ -163,9 +164,11 @@ const struct cli_command cli_image_commands[] = {
             CLI_FLAG("--protected", "Prevent its deletion"),
             CLI_FLAG("--unprotected", "Allow its deletion"),
             CLI_FLAG("--hidden", "Leave it out of lists"),
-            CLI_FLAG("--unhidden", "Show it in lists")),
+            CLI_FLAG("--unhidden", "Show it in lists"),
+            CLI_FLAG("--replace", "List it, and hide the owner's other images of its name")),
         .examples =
-            CLI_EXAMPLES("tessera image set debian-13 --property os_distro=debian --tag stable"),
+            CLI_EXAMPLES("tessera image set debian-13 --property os_distro=debian --tag stable",
+                         "tessera image set app-1234 --name app --replace"),
         .run = cmd_image_set,
     },
     {
@@ -188,14 +191,16 @@ const struct cli_command cli_image_commands[] = {
                    "Nothing is deleted unless all images are found. In place of images you can "
                    "give the filters of `tessera image list`. They leave out protected images, and "
                    "the snapshots of shelved servers. A hidden image needs its ID or a filter.",
-        .options =
-            CLI_OPTIONS(FILTER_OPTIONS, CLI_FLAG("--all", "Include hidden and community images"),
-                        CLI_FLAG("--wrong-format", "Match images that no guest can boot"),
-                        CLI_VALUE("--sort", "KEYS", "Sort by these keys before the limit applies"),
-                        REMOVAL_OPTIONS),
-        .examples = CLI_EXAMPLES(
-            "tessera image delete debian-11 debian-12",
-            "tessera image delete --kind snapshot --older-than 90d --unused --dry-run"),
+        .options = CLI_OPTIONS(
+            FILTER_OPTIONS, CLI_FLAG("--all", "Include hidden and community images"),
+            CLI_FLAG("--wrong-format", "Match images that no guest can boot"),
+            CLI_VALUE("--sort", "KEYS", "Sort by these keys before the limit applies"),
+            CLI_VALUE("--keep", "N", "With --hidden: spare the newest N of each owner and name"),
+            REMOVAL_OPTIONS),
+        .examples =
+            CLI_EXAMPLES("tessera image delete debian-11 debian-12",
+                         "tessera image delete --kind snapshot --older-than 90d --unused --dry-run",
+                         "tessera image delete --hidden --owner web --name app --keep 3"),
         .run = cmd_image_delete,
     },
     {

@@ -192,7 +192,7 @@ int filter_choose_skipped(struct cli *cli, const struct filter *f, const json_t 
 void filter_sort(const struct filter *f, const json_t *names, json_t *images)
 {
     static const struct order newest = {.count = 1, .keys = {{ORDER_CREATED, true}}};
-    if (f->order.count > 0 || (f->limit < INT64_MAX && f->all)) { /* hidden images came last */
+    if (f->order.count > 0 || f->all) { /* hidden images came last */
         order_sort(f->order.count > 0 ? &f->order : &newest, names, images);
     }
 }
@@ -281,6 +281,17 @@ static bool parse_age(struct filter *f)
     return true;
 }
 
+static bool take_keep(struct cli *cli, struct filter *f)
+{
+    const char *keep = cli_option(cli, "--keep");
+    if (keep != NULL && str_to_i64(keep, 1, INT64_MAX, &f->keep) != 0) {
+        (void)fputs("tessera: --keep takes a whole number from 1 on\n", stderr);
+        return false;
+    }
+    bool hidden = json_bool(f->fields, "os_hidden", false);
+    return !cli_needs(keep != NULL && !hidden, "--keep", "--hidden");
+}
+
 bool filter_take(struct cli *cli, json_t *fields, struct in_use *use, struct filter *f)
 {
     *f = (struct filter){.fields = fields, .use = use, .limit = INT64_MAX};
@@ -288,7 +299,7 @@ bool filter_take(struct cli *cli, json_t *fields, struct in_use *use, struct fil
     f->status = cli_option(cli, "--status");
     f->format = cli_option(cli, "--disk-format");
     if (!fields_take_properties(cli, f->fields, &f->impossible) || !fields_take(cli, f->fields) ||
-        !check_status(f->status)) {
+        !check_status(f->status) || !take_keep(cli, f)) {
         return false;
     }
     f->kind = cli_option(cli, "--kind");

@@ -17,6 +17,7 @@ struct filter {
     int64_t newest_ms; /* with an age: the latest time of day that matches */
     struct order order;
     int64_t limit;
+    int64_t keep; /* so many versions of each image are spared; 0: none */
 };
 
 /* Takes the options out of the words. @fields and @use are empty, and must outlast @f. */

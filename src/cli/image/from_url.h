@@ -15,6 +15,7 @@ struct upload_options {
     struct vendor_sum *sum;
     struct stall stall;
     bool unpack, strict;
+    bool replaces;   /* the image is to replace the listed one of its name (replace.h) */
     bool copies;     /* the source is the location of an image of this cluster */
     bool folder;     /* the source is an exported folder, or its descriptor */
     bool repeatable; /* the source can be read more than once */

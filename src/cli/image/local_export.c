@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/image/replace.h"
 #include "cli/image/convert.h"
 #include "cli/image/unfinished.h"
 #include "cli/image/upload_run.h"
@@ -40,8 +41,16 @@ static int check_missing(struct cli *cli, const struct upload_options *o, const 
 static int ask_service(struct cli *cli, const struct upload_options *o, json_t *fields,
                        const char *format, struct forecast *f)
 {
+    if (o->replaces && json_array_size(f->sizes) > 1) {
+        (void)fprintf(stderr,
+                      "tessera: --replace switches one image, and this export has %zu disks. "
+                      "Choose one with --disk\n",
+                      json_array_size(f->sizes));
+        return CLI_USAGE;
+    }
     int rv = upload_run_connect(cli, o->run, fields);
-    if (rv != CLI_OK) {
+    if (rv != CLI_OK ||
+        (o->replaces && (rv = replace_check_first(cli, o->name, fields)) != CLI_OK)) {
         return rv;
     }
     source_complete_body(f->body, o, format, fields);

@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/image/versions.h"
 #include "cli/identity/directory.h"
 #include "cli/image/image_change.h"
 #include "cli/image/images.h"
@@ -31,6 +32,9 @@ static int list_matching(struct cli *cli, const struct filter *f, json_t *images
     int rv = filter_choose(cli, &unlimited, images);
     if (rv != CLI_OK || (rv = filter_choose_skipped(cli, &unlimited, images, skipped)) != CLI_OK) {
         return rv;
+    }
+    if (f->keep > 0) {
+        versions_spare(images, f->keep);
     }
     json_auto_t *names = order_uses(&f->order, ORDER_OWNER) ? project_names(cli, images) : NULL;
     filter_sort(f, names, images);

@@ -113,13 +113,14 @@ bool unfinished_is_marked(struct cli *cli, const char *id)
 
 /* Appends the newest images of @owner with this name to @images. A caller who may not list images
  * has none. Returns an exit code. */
-static int list_named(struct cli *cli, const char *owner, const char *name, json_t *images)
+static int read_named(struct cli *cli, const char *owner, const char *name, bool hidden,
+                      json_t *images)
 {
     char_auto_t *encoded_name = connection_encode(name), *encoded_owner = connection_encode(owner);
     json_auto_t *page = NULL;
-    json_auto_t *path =
-        tsr_need(json_sprintf("/v2/images?visibility=all&limit=1000&name=eq:%s%s%s", encoded_name,
-                              owner[0] != 0 ? "&owner=" : "", encoded_owner));
+    json_auto_t *path = tsr_need(json_sprintf(
+        "/v2/images?visibility=all&limit=1000&name=eq:%s%s%s%s", encoded_name,
+        hidden ? "&os_hidden=true" : "", owner[0] != 0 ? "&owner=" : "", encoded_owner));
     int status = connection_try_with(&cli->conn, RETRY_UPLOAD_START, "GET", json_string_value(path),
                                      NULL, &page);
     if (status < 0 || status >= 500 || retry_is_busy(status)) {
@@ -135,6 +136,13 @@ static int list_named(struct cli *cli, const char *owner, const char *name, json
         }
     }
     return CLI_OK;
+}
+
+/* The image of a run with --replace is hidden. */
+static int list_named(struct cli *cli, const char *owner, const char *name, json_t *images)
+{
+    int rv = read_named(cli, owner, name, false, images);
+    return rv == CLI_OK ? read_named(cli, owner, name, true, images) : rv;
 }
 
 void unfinished_disk_name(const char *first, size_t number, char name_out[UNFINISHED_NAME])
@@ -214,6 +222,7 @@ static bool has_fields(const json_t *image, const json_t *fields)
     size_t i;
     bool same = json_str(fields, "visibility") != NULL ||
                 (strcmp(visibility, "public") != 0 && strcmp(visibility, "community") != 0);
+    same = same && json_bool(image, "os_hidden", false) == json_bool(fields, "os_hidden", false);
     json_object_foreach((json_t *)(uintptr_t)fields, key, value)
     {
         same = same && (json_is_array(value) || json_equal(json_object_get(image, key), value));

@@ -109,12 +109,10 @@ static void the_user_is_named_with_the_right_domain(void **state)
     const struct {
         const char *user, *name, *domain;
     } rows[] = {
-        {"ann", "ann", "branch"},   /* only there */
-        {there, "ann", "branch"},   /* by id */
-        {"bob", "bob", "Default"},  /* neither has a role: the caller's domain */
-        {"eve", "eve", "Default"},  /* the one of Default has a role on the project */
-        {"zoe", "zoe", "branch"},   /* the other one has it */
-        {"none", "none", "Default"} /* nobody has this name */
+        {"ann", "ann", "branch"},  /* only there */
+        {there, "ann", "branch"},  /* by id */
+        {"eve", "eve", "Default"}, /* the one of Default has a role on the project */
+        {"zoe", "zoe", "branch"},  /* the other one has it */
     };
     for (size_t i = 0; i < array_len(rows); i++) {
         snprintf(query, sizeof(query), "&project=%s&user=%s", project, rows[i].user);
@@ -123,6 +121,8 @@ static void the_user_is_named_with_the_right_domain(void **state)
         sets(made, "OS_USER_DOMAIN_NAME", rows[i].domain);
         sets(made, "OS_PROJECT_DOMAIN_NAME", "branch");
     }
+    (void)get(admin(), 409, "/v1/openrc?project=%s&user=bob", project); /* neither has a role */
+    (void)get(admin(), 404, "/v1/openrc?project=%s&user=none", project);
     /* Callers who may not see users learn nothing about them. */
     snprintf(query, sizeof(query), "&user=%s", there);
     sets(file(owner.token, query), "OS_USERNAME", there);

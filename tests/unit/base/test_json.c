@@ -36,7 +36,7 @@ static void a_refusal_names_the_cause(void **state)
         const char *why;
     } cases[] = {
         {"{\n\"a\": 1,\n}", 11, "line 3: "},
-        {"\xff\xfe{\0}\0", 6, "UTF-16"},
+        {"\xff\xfe{\0}\0", 6, "save the file as UTF-8"},
         {"{\"a\": \"\xe9\"}", 10, "UTF-8"},
         {"", 0, "line 1: "},
         {"{\"a\" \"secret\"}", 14, "line 1: ':' expected near column 13"},

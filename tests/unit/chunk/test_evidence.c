@@ -93,7 +93,7 @@ static void a_chunk_that_could_not_be_healed_is_noted_as_lost(void **state)
 {
     (void)state;
     begin_with(CUT_SHORT);
-    sim_fs_fail(e.fs, SIM_FS_WRITE, 0, TSR_ENOSPC, 1);
+    sim_fs_fail(e.fs, SIM_FS_WRITE, 0, TSR_ENOSPC, 2); /* also once the quarantine has given way */
     check_code(env_put(&e, 2, 1), TSR_ENOSPC);
     check_int(stats().lost_count, 1);
     host_end(NULL);

@@ -283,7 +283,7 @@ static void a_disk_that_does_not_answer_is_told(void **state)
     static const struct {
         int (*call)(void);
         unsigned files;        /* that must be there */
-        unsigned fails, times; /* a seal opens a file twice, with three attempts each */
+        unsigned fails, times; /* a seal opens a file up to twice, with three attempts each */
     } rows[] = {{seal_new, 2, SIM_FS_OPEN, 6},
                 {seal_known, 2, SIM_FS_OPEN, 6},
                 {has, 1, SIM_FS_STAT, 1},
@@ -293,6 +293,7 @@ static void a_disk_that_does_not_answer_is_told(void **state)
             begin();
             sim_fs_fail(e.fs, rows[i].fails, n, TSR_EIO, rows[i].times);
             check_code(rows[i].call(), TSR_EIO);
+            sim_fs_fail(e.fs, rows[i].fails, 0, TSR_EIO, 0); /* the disk answers again */
             check_ok(rows[i].call());
             host_end(NULL);
         }

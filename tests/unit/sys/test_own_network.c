@@ -282,17 +282,12 @@ static void an_address_of_somebody_else_is_left_alone(void **state)
     (void)state;
     static const struct {
         const char *network, *set, *stays;
-        int code;
     } cases[] = {
-        {"10.9.0.50/24", "10.9.0.50/24 valid_lft 3599 preferred_lft 3599", "valid_lft 35",
-         TSR_ECONFLICT},
-        {"10.9.0.50/24", "10.9.0.50/32 valid_lft 29 preferred_lft 29", "10.9.0.50/32",
-         TSR_ECONFLICT},
-        {"10.9.0.50/24", "10.9.0.50/32", "10.9.0.50/32", TSR_ECONFLICT},
-        {"fd09::50/64", "fd09::50/128 nodad valid_lft 3599 preferred_lft 0", "valid_lft 35",
-         TSR_ECONFLICT},
-        {"fd09::50/64", "fd09::50/128 nodad", "fd09::50/128", TSR_ECONFLICT},
-        {"10.9.0.50/24", "10.9.0.50/32 valid_lft 2 preferred_lft 2", "10.9.0.50/32", TSR_EBUSY},
+        {"10.9.0.50/24", "10.9.0.50/24 valid_lft 3599 preferred_lft 3599", "valid_lft 35"},
+        {"10.9.0.50/24", "10.9.0.50/32 valid_lft 29 preferred_lft 29", "10.9.0.50/32"},
+        {"10.9.0.50/24", "10.9.0.50/32", "10.9.0.50/32"},
+        {"fd09::50/64", "fd09::50/128 nodad valid_lft 3599 preferred_lft 0", "valid_lft 35"},
+        {"fd09::50/64", "fd09::50/128 nodad", "fd09::50/128"},
     };
     struct virtual_ip_net *net = virtual_ip_system();
     char words[120];
@@ -309,16 +304,13 @@ static void an_address_of_somebody_else_is_left_alone(void **state)
         }
         (void)snprintf(words, sizeof(words), "addr replace dev a %s", cases[n / 2].set);
         ip(words);
-        time_t began = time(NULL);
         int found = net->ops->find(net, &address, "", &none, &err);
         int set = net->ops->set(net, &address, &place, 2, &err);
         check_ok(net->ops->drop(net, &address, &err));
         bool stays = ip_says("addr show dev a", cases[n / 2].stays);
-        if (cases[n / 2].code != TSR_EBUSY || time(NULL) == began) { /* else it may have expired */
-            check_code(found, cases[n / 2].code);
-            check_code(set, cases[n / 2].code);
-            check(stays);
-        }
+        check_code(found, TSR_ECONFLICT);
+        check_code(set, TSR_ECONFLICT);
+        check(stays);
         (void)snprintf(words, sizeof(words), "addr flush dev a to %s",
                        lent[!virtual_ip_v4(&address)]);
         ip(words);

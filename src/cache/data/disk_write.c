@@ -137,6 +137,9 @@ static void write_end(struct write *w, const char *failure)
     if (failure != NULL) {
         supply_stop_filling(copy, failure);
     }
+    if (copy == c->warming.demand.copy) {
+        warm_look(c); /* the next ordered image need not wait for the tick */
+    }
     copy_release(copy);
     free(w);
 }

@@ -95,6 +95,23 @@ static void the_least_recently_read_goes_and_a_warmed_one_last(void **state)
     world_end();
 }
 
+static void the_next_ordered_image_does_not_wait_for_a_tick(void **state)
+{
+    (void)state;
+    three_images(0, 0);
+    uint64_t ticks = w.cache->ticks;
+    while (w.cache->ticks == ticks) {
+        sim_run_for(w.sim, 1);
+    }
+    warm_first(3);
+    while (w.cache->ticks == ticks + 1) {
+        sim_run_for(w.sim, 1);
+    }
+    check_int(on_disk(0) + on_disk(1) + on_disk(2), 12);
+    check_int(w.sent, 12);
+    world_end();
+}
+
 static void an_image_stays_while_it_is_read(void **state)
 {
     (void)state;
@@ -498,6 +515,7 @@ TEST_MAIN(cmocka_unit_test(a_host_that_was_ranked_down_is_no_longer_asked_first)
           cmocka_unit_test(a_range_fetches_only_its_chunks),
           cmocka_unit_test(a_new_version_keeps_the_chunks_of_the_one_that_it_evicts),
           cmocka_unit_test(the_least_recently_read_goes_and_a_warmed_one_last),
+          cmocka_unit_test(the_next_ordered_image_does_not_wait_for_a_tick),
           cmocka_unit_test(an_image_stays_while_it_is_read),
           cmocka_unit_test(a_disk_that_others_fill_costs_only_what_is_needed),
           cmocka_unit_test(a_first_start_on_a_full_disk_recovers),

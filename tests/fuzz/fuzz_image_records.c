@@ -3,14 +3,17 @@
  *
  * A piece never gets more bytes than it lacks, and holds no more than one record and one read. What
  * it takes is what the other decoder gets, however the body is cut. That one is silent once it is
- * freed. As data, the input is the same after encoding and decoding. */
+ * freed, and a frame that it keeps unpacks to its chunk. As data, the input is the same after
+ * encoding and decoding. */
 #include "../unit/chunk/virtual.h"
 
 #include "fuzz.h"
 #include "image/missing/body_decoder.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/scoped.h"
 #include "tessera/model/piece_records.h"
+#include "tessera/sys/chunk_codec.h"
 
 enum { PIECE_MAX = 1 << 20 };
 
@@ -35,10 +38,21 @@ static bool decode_piece(struct fuzz_in in, size_t step, size_t size, struct buf
 }
 
 struct receiver {
+    struct body_decoder *decoder;
     struct buf *data;
     bool called;
     int status;
 };
+
+static void check_frame(const struct body_frame *frame, const void *data, size_t size)
+{
+    struct chunk_id name;
+    char_auto_t *unpacked = malloc(size);
+    digest_of(DIGEST_SHA256, data, size, name.bytes);
+    fuzz_check(chunk_id_equal(&name, &frame->chunk));
+    fuzz_check(chunk_codec_unpack(frame->data, frame->size, unpacked, size) == 0);
+    fuzz_check(memcmp(unpacked, data, size) == 0);
+}
 
 static void on_record(void *arg, int status, const void *data, size_t size)
 {
@@ -47,6 +61,9 @@ static void on_record(void *arg, int status, const void *data, size_t size)
     r->status = status;
     fuzz_check(status == TSR_ECORRUPT || (status == 0 && size > 0 && size <= CHUNK_BYTES_MAX));
     fuzz_check(status != 0 || buf_append(r->data, data, size) == 0);
+    if (body_decoder_frame(r->decoder) != NULL) {
+        check_frame(body_decoder_frame(r->decoder), data, size);
+    }
 }
 
 /* True: the body consists of whole records. After PIECE_MAX, it gives up in the middle of one. */
@@ -55,8 +72,14 @@ static bool decode_chunks(struct fuzz_in in, size_t step, struct buf *out)
     struct virtual v;
     virtual_init(&v, 1);
     struct replica_ctx ctx = {.loop = &v.loop, .cpu_pool = &v.pools[0].base};
+    struct chunk_record first = {0};
+    if (in.size >= CHUNK_STREAM_HEAD && chunk_stream_read_head(in.data, &first) == 0) {
+        ctx.chunk_bytes = (uint32_t)first.size;
+    }
     struct receiver r = {.data = out};
     struct body_decoder *d = body_decoder_new(&ctx, on_record, &r);
+    r.decoder = d;
+    body_decoder_keep_frames(d);
     bool needs_more = true;
     while (in.size > 0 && needs_more) {
         struct fuzz_in part = fuzz_take(&in, step);

@@ -3,14 +3,19 @@
 #include <stdlib.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/metric.h"
 #include "tessera/base/need.h"
 #include "tessera/model/chunk_stream.h"
+#include "tessera/model/manifest.h"
 
 struct body_decoder {
     struct replica_ctx *ctx;
     struct buf input, plain;
     size_t record_size; /* of the one that is being decoded; 0: none is */
+    size_t used;        /* of `input`, by the last record; it stays for the callback */
+    bool keeps_frames;
+    struct body_frame frame;
     struct chunk_stream stream;
     struct work work;
     int status;
@@ -23,14 +28,27 @@ static int keep_plain(void *arg, const void *data, size_t size)
     return buf_append(arg, data, size);
 }
 
+/* The writer hashes and packs a shorter chunk in any case, and stores no chunk of zeros. */
+static void keep_frame(struct body_decoder *d)
+{
+    size_t size = d->record_size - CHUNK_STREAM_HEAD;
+    if (d->plain.size == d->ctx->chunk_bytes && size < d->plain.size &&
+        !chunk_data_is_zero(d->plain.data, d->plain.size)) {
+        d->frame = (struct body_frame){.data = d->input.data + CHUNK_STREAM_HEAD, .size = size};
+        digest_of(DIGEST_SHA256, d->plain.data, d->plain.size, d->frame.chunk.bytes);
+    }
+}
+
 static void decode(struct work *work)
 {
     struct body_decoder *d = container_of(work, struct body_decoder, work);
     d->plain.size = 0;
+    d->frame.data = NULL;
     d->status =
         d->input.failed ? TSR_ENOMEM : chunk_stream_feed(&d->stream, d->input.data, d->record_size);
-    if (d->status == 0) {
-        buf_consume(&d->input, d->record_size);
+    d->used = d->status == 0 ? d->record_size : 0;
+    if (d->status == 0 && d->keeps_frames) {
+        keep_frame(d);
     }
 }
 
@@ -54,6 +72,16 @@ struct body_decoder *body_decoder_new(struct replica_ctx *ctx, body_decoder_cb c
     return d;
 }
 
+void body_decoder_keep_frames(struct body_decoder *d)
+{
+    d->keeps_frames = true;
+}
+
+const struct body_frame *body_decoder_frame(const struct body_decoder *d)
+{
+    return d->frame.data != NULL ? &d->frame : NULL;
+}
+
 /* A head with an impossible size counts as a whole record, which the decoder then refuses. */
 static size_t size_of_record(const struct buf *input)
 {
@@ -66,6 +94,10 @@ static size_t size_of_record(const struct buf *input)
 bool body_decoder_feed(struct body_decoder *d, const void *data, size_t size)
 {
     tsr_assert(d->record_size == 0);
+    if (d->used > 0) {
+        buf_consume(&d->input, d->used);
+        d->used = 0;
+    }
     if (size > 0) {
         (void)buf_append(&d->input, data, size);
     }
@@ -80,7 +112,7 @@ bool body_decoder_feed(struct body_decoder *d, const void *data, size_t size)
 
 bool body_decoder_is_within_record(const struct body_decoder *d)
 {
-    return d->input.size > 0;
+    return d->input.size > d->used;
 }
 
 void body_decoder_free(struct body_decoder *d)

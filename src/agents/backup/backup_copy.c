@@ -87,7 +87,7 @@ static void release(struct item *item)
     }
 }
 
-static int store_manifest(const struct backup_dir *dir, const struct manifest *m, struct err *err)
+static int store_manifest(struct backup_copy *copy, const struct manifest *m, struct err *err)
 {
     struct chunk_id id;
     char_auto_t *data = NULL;
@@ -96,7 +96,8 @@ static int store_manifest(const struct backup_dir *dir, const struct manifest *m
     if (rv != 0) {
         return err_set(err, rv, "%s", err_text(rv));
     }
-    int64_t written = backup_objects_put(dir, BACKUP_MANIFEST, &id, data, size, err);
+    int64_t written =
+        backup_objects_put(copy->dir, &copy->unsynced, BACKUP_MANIFEST, &id, data, size, err);
     return written < 0 ? (int)written : 0;
 }
 
@@ -114,7 +115,7 @@ static void load_manifest(struct copying *c, struct site_link *link, struct item
     } else if (!chunk_id_equal(&id, &item->manifest_id)) {
         (void)err_set(&err, TSR_ENOENT, "it got other data during the backup");
         fail_read(c, item, &err);
-    } else if (store_manifest(c->copy->dir, &item->manifest, &err) != 0) {
+    } else if (store_manifest(c->copy, &item->manifest, &err) != 0) {
         fail_all(c, &err);
     }
 }
@@ -194,7 +195,7 @@ static void copy_run(struct copying *c, struct site_link *link, const struct run
         read_bytes += (int64_t)size;
         if (is_wanted(c, id)) { /* another run may have had it too */
             int64_t written =
-                backup_objects_put(c->copy->dir, BACKUP_CHUNK, id,
+                backup_objects_put(c->copy->dir, &c->copy->unsynced, BACKUP_CHUNK, id,
                                    buffer + (size_t)n * m->chunk_bytes, size, &unwritten);
             if (written > 0) {
                 note_written(c, id, written);

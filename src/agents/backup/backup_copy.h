@@ -2,14 +2,15 @@
 #ifndef AGENTS_BACKUP_BACKUP_COPY_H
 #define AGENTS_BACKUP_BACKUP_COPY_H
 
-#include "agents/backup/backup_dir.h"
+#include "agents/backup/backup_objects.h"
 #include "tessera/base/id_set.h"
 #include "tessera/client.h"
 
 struct backup_copy {
     const struct backup_dir *dir;
     struct site *site;
-    const struct id_set *present; /* these chunks are neither looked for nor copied */
+    const struct id_set *present;    /* these chunks are neither looked for nor copied */
+    struct backup_unsynced unsynced; /* from backup_objects_prepare */
     /* The rest adds up over several runs. */
     json_t *reasons; /* an object of the caller: why an image could not be read, by its id */
     bool impatient;  /* data stayed unavailable once, so nobody waits for more of it */

@@ -159,9 +159,9 @@ static int fetch_data(struct data_run *r, json_t **lacking_out, struct err *err)
     bool first = r->job->lacking == NULL;
     const char *part = name_of(r->job->file->to.part);
     int rv = claim_directory(r, err);
-    if (rv != 0 || (rv = backup_objects_prepare(&r->dir, err)) != 0 ||
+    if (rv != 0 || (rv = backup_objects_prepare(&r->dir, &r->copy.unsynced, err)) != 0 ||
         (rv = first ? copy_first(r, part, err) : copy_again(r, part, err)) != 0 ||
-        (rv = backup_objects_sync(&r->dir, err)) != 0 ||
+        (rv = backup_objects_sync(&r->dir, &r->copy.unsynced, err)) != 0 ||
         (rv = backup_survey_lacking(&r->survey, part, lacking_out, err)) != 0) {
         return rv;
     }

@@ -19,6 +19,7 @@ static const struct {
     const char *folder, *suffix;
 } kinds[] = {[BACKUP_CHUNK] = {"chunks", ".zst"}, [BACKUP_MANIFEST] = {"manifests", ""}};
 static const char unreadable_suffix[] = ".unreadable";
+static const char unsynced_marker[] = "tmp/unsynced";
 
 const char *backup_objects_name(enum backup_kind kind, const struct chunk_id *id,
                                 char out[BACKUP_OBJECT_NAME])
@@ -231,16 +232,38 @@ int backup_objects_each(const struct backup_dir *dir, enum backup_kind kind, uns
 
 /* --- writing -------------------------------------------------------------------------------- */
 
+struct tidying {
+    const struct backup_dir *dir;
+    bool found; /* a file of an earlier run */
+};
+
 static int remove_temporary(void *arg, const char *name, bool is_dir)
 {
+    struct tidying *t = arg;
     char path[USER_FILE_ROOM];
-    (void)snprintf(path, sizeof(path), "%s/tmp/%.255s", ((const struct backup_dir *)arg)->path,
-                   name);
+    (void)snprintf(path, sizeof(path), "%s/tmp/%.255s", t->dir->path, name);
     bool ours = !is_dir && name[strspn(name, "0123456789")] == '\0';
+    t->found = t->found || ours;
     return ours ? fs_unlink(fs_real(), path) : 0;
 }
 
-int backup_objects_prepare(const struct backup_dir *dir, struct err *err)
+/* The marker stays until the folders are synced. It need not be durable itself, because after a
+ * power cut every name that is still there is on the disk. TSR_EEXIST: an earlier run has left it.
+ */
+static int mark_unsynced(const struct backup_dir *dir)
+{
+    char path[USER_FILE_ROOM];
+    struct fs_file *file = NULL;
+    int rv = fs_open(fs_real(), backup_dir_path(dir, unsynced_marker, path),
+                     FS_WRITE | FS_CREATE | FS_EXCL, &file);
+    if (rv == 0) {
+        fs_close(fs_real(), file);
+    }
+    return rv;
+}
+
+int backup_objects_prepare(const struct backup_dir *dir, struct backup_unsynced *out,
+                           struct err *err)
 {
     static const char *const folders[] = {"manifests", "chunks", "tmp"};
     char path[USER_FILE_ROOM];
@@ -251,8 +274,13 @@ int backup_objects_prepare(const struct backup_dir *dir, struct err *err)
                            err_text(rv));
         }
     }
-    struct backup_dir copy = *dir;
-    int rv = fs_list(fs_real(), backup_dir_path(dir, "tmp", path), remove_temporary, &copy);
+    int rv = mark_unsynced(dir);
+    if (rv != 0 && rv != TSR_EEXIST) {
+        return err_set(err, rv, "%s cannot be written: %s", unsynced_marker, err_text(rv));
+    }
+    struct tidying t = {.dir = dir, .found = rv == TSR_EEXIST};
+    rv = fs_list(fs_real(), backup_dir_path(dir, "tmp", path), remove_temporary, &t);
+    *out = (struct backup_unsynced){.all = t.found};
     return rv == 0 ? 0 : err_set(err, rv, "the folder tmp cannot be emptied: %s", err_text(rv));
 }
 
@@ -295,9 +323,9 @@ static int put_file(const struct backup_dir *dir, enum backup_kind kind, const s
     return rv;
 }
 
-int64_t backup_objects_put(const struct backup_dir *dir, enum backup_kind kind,
-                           const struct chunk_id *id, const void *data, size_t size,
-                           struct err *err)
+int64_t backup_objects_put(const struct backup_dir *dir, struct backup_unsynced *unsynced,
+                           enum backup_kind kind, const struct chunk_id *id, const void *data,
+                           size_t size, struct err *err)
 {
     char name[BACKUP_OBJECT_NAME];
     char_auto_t *frame = NULL;
@@ -310,6 +338,7 @@ int64_t backup_objects_put(const struct backup_dir *dir, enum backup_kind kind,
                        backup_objects_name(kind, id, name));
     }
     if (rv == 0) {
+        atomic_store(&unsynced->folders[kind][id->bytes[0]], true);
         rv = put_file(dir, kind, id, frame != NULL ? frame : data, file_size);
     }
     if (rv != 0) {
@@ -328,19 +357,36 @@ static int sync_folder(const char *path, bool optional, struct err *err)
     return fine ? 0 : err_set(err, rv, "a folder cannot be synced: %s", err_text(rv));
 }
 
-int backup_objects_sync(const struct backup_dir *dir, struct err *err)
+/* Another program may have put files there, as when somebody has copied the directory. */
+static bool has_changed(const char *folder, int64_t since_us)
+{
+    struct stat st;
+    return stat(folder, &st) == 0 ? backup_dir_time_us(&st.st_ctim) >= since_us : errno != ENOENT;
+}
+
+int backup_objects_sync(const struct backup_dir *dir, const struct backup_unsynced *unsynced,
+                        struct err *err)
 {
     char path[USER_FILE_ROOM];
+    int64_t last_run_us = backup_dir_last_run_us(dir);
     for (enum backup_kind kind = BACKUP_CHUNK; kind <= BACKUP_MANIFEST; kind++) {
         int rv = sync_folder(backup_dir_path(dir, kinds[kind].folder, path), false, err);
         for (unsigned folder = 0; rv == 0 && folder < BACKUP_FOLDERS; folder++) {
-            rv = sync_folder(folder_of(dir, kind, folder, path), true, err);
+            (void)folder_of(dir, kind, folder, path);
+            if (unsynced->all || atomic_load(&unsynced->folders[kind][folder]) ||
+                has_changed(path, last_run_us)) {
+                rv = sync_folder(path, true, err);
+            }
         }
         if (rv != 0) {
             return rv;
         }
     }
-    return sync_folder(dir->path, false, err);
+    int rv = sync_folder(dir->path, false, err);
+    if (rv == 0) { /* a marker that stays only costs the next run its syncs */
+        (void)fs_unlink(fs_real(), backup_dir_path(dir, unsynced_marker, path));
+    }
+    return rv;
 }
 
 int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind,

@@ -3,6 +3,8 @@
 #ifndef AGENTS_BACKUP_BACKUP_OBJECTS_H
 #define AGENTS_BACKUP_BACKUP_OBJECTS_H
 
+#include <stdatomic.h>
+
 #include "agents/backup/backup_dir.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/id_set.h"
@@ -52,16 +54,24 @@ int backup_objects_each(const struct backup_dir *dir, enum backup_kind kind, uns
 
 /* --- writing -------------------------------------------------------------------------------- */
 
-/* Makes the folders, and removes the temporary files of killed runs. Call it before the first put.
- */
-int backup_objects_prepare(const struct backup_dir *dir, struct err *err);
+/* The folders whose names may not be durable yet. */
+struct backup_unsynced {
+    bool all; /* an earlier run did not finish */
+    atomic_bool folders[BACKUP_MANIFEST + 1][BACKUP_FOLDERS];
+};
+
+/* Makes the folders, and removes the temporary files of killed runs. Call it before the first put,
+ * and again after backup_objects_sync. */
+int backup_objects_prepare(const struct backup_dir *dir, struct backup_unsynced *out,
+                           struct err *err);
 /* Stores the plain @data, whose digest is @id. Returns the size of the file. Its name is durable
  * after backup_objects_sync. */
-int64_t backup_objects_put(const struct backup_dir *dir, enum backup_kind kind,
-                           const struct chunk_id *id, const void *data, size_t size,
-                           struct err *err);
-/* Makes all names durable, also those that a killed run has left. */
-int backup_objects_sync(const struct backup_dir *dir, struct err *err);
+int64_t backup_objects_put(const struct backup_dir *dir, struct backup_unsynced *unsynced,
+                           enum backup_kind kind, const struct chunk_id *id, const void *data,
+                           size_t size, struct err *err);
+/* Makes all names durable, also those that a killed run or another program has left. */
+int backup_objects_sync(const struct backup_dir *dir, const struct backup_unsynced *unsynced,
+                        struct err *err);
 /* Moves a damaged object into the folder `damaged`, so that the next run fetches it again. */
 int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind,
                              const struct chunk_id *id);

@@ -201,6 +201,8 @@ enum fill_sent fill_send(struct fill_send *s)
         !fetch_manifest(&x, &x.manifest)) {
         return blame_backup(s);
     }
+    turn_auto_t turn = {0};
+    turn_take(&turn, s->turns, x.manifest.chunks, x.manifest.count);
     enum fill_sent sent = send_chunks(&x);
     manifest_free(&x.manifest);
     buf_free(&x.frame);

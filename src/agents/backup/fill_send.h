@@ -4,6 +4,7 @@
 #define AGENTS_BACKUP_FILL_SEND_H
 
 #include "agents/backup/backup_dir.h"
+#include "agents/batch/turn.h"
 #include "tessera/model/space.h"
 #include "tessera/client.h"
 
@@ -34,6 +35,7 @@ struct fill_send {
     const struct backup_dir *dir;
     const char *image, *manifest; /* its id, and the digest in hexadecimal digits */
     struct fill_refused *refused;
+    struct turns *turns; /* of chunks; it waits for other images that share one */
     void (*progress)(void *arg, int64_t done);
     void *arg;
     /* out */

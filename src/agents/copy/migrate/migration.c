@@ -4,27 +4,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
-#include "tessera/base/assert.h"
+#include "agents/batch/batch.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/observer.h"
-#include "tessera/sys/loop.h"
-
-enum { JOBS_MAX = 32, POLL_MS = 100 };
 
 struct round {
     struct migration *m;
     int (*fn)(struct worker *w, struct item *i, struct err *err);
-    atomic_size_t next;
-    atomic_uint ended;
-};
-
-struct job {
-    struct work work;
-    struct round *round;
+    struct worker workers[BATCH_THREADS_MAX];
+    struct progress progress;
+    int64_t images, bytes; /* that take time */
 };
 
 void migration_init(struct migration *m)
@@ -101,61 +93,53 @@ static bool has_work(const struct item *i)
     return i->why == NULL && i->step != STEP_KEPT && (i->step != STEP_SAME || i->shared);
 }
 
-static void job_run(struct work *work)
+static enum batch_result work(void *arg, struct batch_item item)
 {
-    struct job *job = container_of(work, struct job, work);
-    struct round *r = job->round;
-    struct migration *m = r->m;
-    struct worker w = migration_worker(m);
-    size_t n;
-    while (!atomic_load(&m->stopped) && (n = atomic_fetch_add(&r->next, 1)) < m->count) {
-        struct item *i = &m->items[n];
-        struct err err = {0};
-        bool counts = has_work(i);
-        if (i->why == NULL && r->fn(&w, i, &err) != 0) {
-            i->why = strdup(err.msg);
-        }
-        (void)atomic_fetch_add(&m->images_ended, counts);
+    struct round *r = arg;
+    struct item *i = &r->m->items[item.number];
+    struct err err = {0};
+    if (atomic_load(&r->m->stopped)) {
+        return BATCH_STOP;
     }
-    migration_worker_free(&w);
-    (void)atomic_fetch_add(&r->ended, 1);
+    bool counts = has_work(i);
+    if (i->why == NULL && r->fn(&r->workers[item.thread], i, &err) != 0) {
+        i->why = strdup(err.msg);
+    }
+    (void)atomic_fetch_add(&r->m->images_ended, counts);
+    return BATCH_DONE;
 }
 
-static void watch(struct round *r, unsigned jobs, int64_t images, int64_t bytes)
+static void show(void *arg)
 {
-    const struct timespec pause = {.tv_nsec = POLL_MS * 1000000L};
-    struct progress progress = {0};
-    while (atomic_load(&r->ended) < jobs) {
-        (void)nanosleep(&pause, NULL);
-        if (bytes >= 0) {
-            int64_t left = bytes - atomic_load(&r->m->sent);
-            observer_work_left(&progress, images - atomic_load(&r->m->images_ended),
-                               left > 0 ? left : 0);
-        }
-    }
-    observer_work_end(&progress);
+    struct round *r = arg;
+    int64_t left = r->bytes - atomic_load(&r->m->sent);
+    observer_work_left(&r->progress, r->images - atomic_load(&r->m->images_ended),
+                       left > 0 ? left : 0);
 }
 
 void migration_each(struct migration *m,
                     int (*fn)(struct worker *w, struct item *i, struct err *err), bool progress)
 {
-    struct job jobs[JOBS_MAX];
     struct round r = {.m = m, .fn = fn};
-    struct pool *pool = NULL;
-    int64_t images = 0, bytes = 0;
-    unsigned count = m->jobs < JOBS_MAX ? m->jobs : JOBS_MAX;
+    unsigned threads = m->jobs < BATCH_THREADS_MAX ? m->jobs : BATCH_THREADS_MAX;
     for (size_t n = 0; n < m->count; n++) {
-        images += has_work(&m->items[n]);
-        bytes += migration_to_copy(&m->items[n]) ? m->items[n].size : 0;
+        r.images += has_work(&m->items[n]);
+        r.bytes += migration_to_copy(&m->items[n]) ? m->items[n].size : 0;
     }
     atomic_store(&m->images_ended, 0);
-    tsr_assert(thread_pool_new("migrate", count, &pool) == 0);
-    for (unsigned n = 0; n < count; n++) {
-        jobs[n] = (struct job){.work = {.run = job_run}, .round = &r};
-        pool_submit(pool, &jobs[n].work);
+    for (unsigned n = 0; n < threads; n++) {
+        r.workers[n] = migration_worker(m);
     }
-    watch(&r, count, images, progress ? bytes : -1);
-    thread_pool_free(pool);
+    batch_run(&(struct batch){.name = "migrate",
+                              .count = m->count,
+                              .threads = threads,
+                              .work = work,
+                              .show = progress ? show : NULL,
+                              .arg = &r});
+    observer_work_end(&r.progress);
+    for (unsigned n = 0; n < threads; n++) {
+        migration_worker_free(&r.workers[n]);
+    }
 }
 
 json_t *migration_reason(const char *why)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agents/batch/batch.h"
 #include "agents/copy/migrate/closing.h"
 #include "agents/copy/mirror/chunks.h"
 #include "agents/copy/mirror/mirror.h"
@@ -24,77 +25,6 @@
 
 enum { JOBS = 4, RATE_MIN = 16 * 1024 };
 static const int64_t delay_ms = INT64_C(7) * 24 * 3600 * 1000;
-
-/* --- the data ------------------------------------------------------------------------------- */
-
-static bool needs(const struct mirror *mi, size_t n, enum action action)
-{
-    const struct outcome *o = &mi->outcomes[n];
-    return mi->m.items[n].why == NULL && (o->lost ? ACTION_FILL : o->action) == action;
-}
-
-static int copy_one(struct worker *w, struct item *i, struct outcome *o, struct err *err)
-{
-    if (o->lost) {
-        o->copied = true;
-        return mirror_fetch_again(mirror_of(w), &w->target, i->id, err);
-    }
-    int rv = mirror_free_quota(w, i, err);
-    return rv == 0 ? mirror_follow(w, i, err) : rv;
-}
-
-/* One image at a time, so that each finds the chunks of those before. Returns whether all came. */
-static bool copy_each(struct mirror *mi, enum action action)
-{
-    struct migration *m = &mi->m;
-    struct worker w = migration_worker(m);
-    bool all = true;
-    for (size_t n = 0; n < m->count && !atomic_load(&m->stopped); n++) {
-        struct err err = {0};
-        if (!needs(mi, n, action)) {
-            continue;
-        }
-        mi->bytes_later -= m->items[n].size;
-        if (copy_one(&w, &m->items[n], &mi->outcomes[n], &err) != 0) {
-            m->items[n].why = strdup(err.msg);
-            all = false;
-        }
-        mi->images_left--;
-    }
-    migration_worker_free(&w);
-    return all && !atomic_load(&m->stopped);
-}
-
-static int copy_data(struct mirror *mi, struct err *err)
-{
-    struct chunks chunks;
-    bool all = false;
-    int rv = mirror_find_lost(mi, err);
-    if (rv != 0 || mi->m.dry_run) {
-        return rv;
-    }
-    for (size_t n = 0; n < mi->m.count; n++) {
-        if (needs(mi, n, ACTION_FILL) || needs(mi, n, ACTION_CREATE)) {
-            mi->images_left++;
-            mi->bytes_later += mi->m.items[n].size;
-        }
-    }
-    if (mi->images_left == 0) {
-        return 0;
-    }
-    rv = chunks_open(&chunks, &mi->m, mi->spool, mi->rate, err);
-    if (rv == 0) {
-        mi->chunks = &chunks;
-        all = copy_each(mi, ACTION_FILL); /* what has begun comes first */
-        all = copy_each(mi, ACTION_CREATE) && all;
-        mi->chunks = NULL;
-        observer_work_end(&mi->progress);
-    }
-    mi->link_bytes = atomic_load(&chunks.link_bytes);
-    mi->reused_bytes = atomic_load(&chunks.reused_bytes);
-    chunks_close(&chunks, all);
-    return rv;
-}
 
 /* --- a run ---------------------------------------------------------------------------------- */
 
@@ -288,7 +218,7 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
         closing_start(closing);
     }
     migration_each(&mi->m, mirror_follow, false);
-    int rv = atomic_load(&mi->m.stopped) ? 0 : copy_data(mi, err);
+    int rv = atomic_load(&mi->m.stopped) ? 0 : mirror_transfer(mi, err);
     closing_stop(closing);
     if (rv == 0) {
         settle_versions(mi);
@@ -383,6 +313,7 @@ static bool take_options(struct cli *cli, struct mirror *mi)
         return false;
     }
     mi->m.jobs = (unsigned)count;
+    mi->images_at_once = jobs != NULL ? mi->m.jobs : BATCH_IMAGES;
     if (rate != NULL && (str_to_size(rate, &mi->rate) != 0 || mi->rate < RATE_MIN)) {
         return refuse("--rate needs the bytes for each second, such as 10MiB, and at least 16KiB");
     }
@@ -491,7 +422,7 @@ static int connect_and_run(struct cli *cli, struct mirror *mi, struct run_report
 int cmd_mirror(struct cli *cli)
 {
     json_auto_t *tags = json_array();
-    struct mirror mi = {.tags = tags, .delay_ms = delay_ms};
+    struct mirror mi = {.tags = tags, .delay_ms = delay_ms, .names = TURNS_INIT};
     struct run_report report = {
         .kind = "mirror", .subject = cli_option(cli, "--from"), .own_line = true};
     struct site_pins pins = {0};

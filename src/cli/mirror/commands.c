@@ -30,7 +30,9 @@ const struct cli_command cli_mirror_commands[] = {
             CLI_VALUE("--every", "DURATION",
                       "Remember --tag and --delete-after, and warn in the status if no run "
                       "succeeds at this interval"),
-            CLI_VALUE("--jobs", "N", "Send N requests at a time (default: 4, at most 8)"),
+            CLI_VALUE(
+                "--jobs", "N",
+                "Copy N chunks or small images at a time (default: 4 chunks, 8 images; at most 8)"),
             CLI_VALUE("--spool", "DIR",
                       "Keep chunks here until they are stored (default: ~/.cache/tessera-mirror)"),
             CLI_REPEATED("--fingerprint", "SHA256",

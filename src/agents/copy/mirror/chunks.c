@@ -5,6 +5,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 #include "tessera/client/by_manifest.h"
 #include "tessera/client/retry.h"
 #include "tessera/model/chunk_stream.h"
@@ -13,41 +14,20 @@
 
 /* --- opening -------------------------------------------------------------------------------- */
 
-/* The chunks of an image whose manifest cannot be read are taken from the source. */
-static int note_image(void *arg, const json_t *image)
-{
-    struct chunks *s = arg;
-    struct site_link link = s->workers[0].target;
-    struct by_manifest from = {
-        .link = &link, .image = json_str_or(image, "id", ""), .for_backup = true};
-    struct manifest m;
-    struct chunk_id id;
-    link.impatient = true;
-    if (metadata_has_data(image) && json_int(image, "size", 0) > 0 &&
-        by_manifest_fetch(&from, &m, &id, NULL) == 0) {
-        places_add(&s->places, from.image, &m);
-        manifest_free(&m);
-    }
-    return 0;
-}
-
 int chunks_open(struct chunks *s, struct migration *m, const char *spool, int64_t rate,
                 struct err *err)
 {
     tsr_assert(m->jobs > 0 && m->jobs <= CHUNKS_WORKERS_MAX);
-    *s = (struct chunks){.worker_count = m->jobs, .rate = rate};
-    tsr_assert(pthread_mutex_init(&s->lock, NULL) == 0);
+    *s = (struct chunks){.turns = TURNS_INIT,
+                         .worker_count = m->jobs,
+                         .rate = rate,
+                         .lock = PTHREAD_MUTEX_INITIALIZER,
+                         .worker_returned = PTHREAD_COND_INITIALIZER,
+                         .places_lock = PTHREAD_MUTEX_INITIALIZER};
     for (unsigned n = 0; n < s->worker_count; n++) {
         s->workers[n] = migration_worker(m);
     }
     return spool_open(&s->spool, spool, err);
-}
-
-int chunks_find_places(struct chunks *s, struct err *err)
-{
-    int rv = s->has_places ? 0 : site_each_image(&s->workers[0].target, note_image, s, err);
-    s->has_places = rv == 0;
-    return rv;
 }
 
 void chunks_close(struct chunks *s, bool clear)
@@ -57,7 +37,99 @@ void chunks_close(struct chunks *s, bool clear)
     for (unsigned n = 0; n < s->worker_count; n++) {
         migration_worker_free(&s->workers[n]);
     }
-    (void)pthread_mutex_destroy(&s->lock);
+}
+
+/* --- the connections ------------------------------------------------------------------------ */
+
+static struct worker *borrow_worker(struct chunks *s)
+{
+    unsigned n = 0;
+    (void)pthread_mutex_lock(&s->lock);
+    while (s->busy[n]) {
+        n = (n + 1) % s->worker_count;
+        if (n == 0) {
+            (void)pthread_cond_wait(&s->worker_returned, &s->lock);
+        }
+    }
+    s->busy[n] = true;
+    (void)pthread_mutex_unlock(&s->lock);
+    return &s->workers[n];
+}
+
+static void return_worker(struct chunks *s, const struct worker *w)
+{
+    (void)pthread_mutex_lock(&s->lock);
+    s->busy[w - s->workers] = false;
+    (void)pthread_cond_signal(&s->worker_returned);
+    (void)pthread_mutex_unlock(&s->lock);
+}
+
+int chunks_get_manifest(struct chunks *s, const char *image, const char *query,
+                        struct manifest *out, struct chunk_id *name_out, struct err *err)
+{
+    struct worker *w = borrow_worker(s);
+    const struct by_manifest from = {.link = &w->source, .image = image, .query = query};
+    int rv = by_manifest_fetch(&from, out, name_out, err);
+    return_worker(s, w);
+    return rv;
+}
+
+/* --- the chunks of this cluster ------------------------------------------------------------- */
+
+struct search {
+    struct places *places;
+    struct site_link *here;
+};
+
+/* The chunks of an image whose manifest cannot be read are taken from the source. */
+static int note_image(void *arg, const json_t *image)
+{
+    const struct search *search = arg;
+    struct site_link link = *search->here;
+    struct by_manifest from = {
+        .link = &link, .image = json_str_or(image, "id", ""), .for_backup = true};
+    struct manifest m;
+    struct chunk_id id;
+    link.impatient = true;
+    if (metadata_has_data(image) && json_int(image, "size", 0) > 0 &&
+        by_manifest_fetch(&from, &m, &id, NULL) == 0) {
+        places_add(search->places, from.image, &m);
+        manifest_free(&m);
+    }
+    return 0;
+}
+
+int chunks_find_places(struct chunks *s, struct err *err)
+{
+    int rv = 0;
+    struct worker *w = borrow_worker(s);
+    (void)pthread_mutex_lock(&s->places_lock);
+    if (!s->has_places) {
+        rv = site_each_image(&w->target, note_image, &(struct search){&s->places, &w->target}, err);
+        s->has_places = rv == 0;
+    }
+    (void)pthread_mutex_unlock(&s->places_lock);
+    return_worker(s, w);
+    return rv;
+}
+
+void chunks_add_places(struct chunks *s, const char *image, const struct manifest *m)
+{
+    (void)pthread_mutex_lock(&s->places_lock);
+    if (s->has_places) {
+        places_add(&s->places, image, m);
+    }
+    (void)pthread_mutex_unlock(&s->places_lock);
+}
+
+static bool find_place(struct chunks *s, const struct chunk_id *chunk, char image_out[ITEM_ID],
+                       uint64_t *offset_out)
+{
+    (void)pthread_mutex_lock(&s->places_lock);
+    const char *image = places_find(&s->places, chunk, offset_out);
+    bool found = image != NULL && str_copy(image_out, ITEM_ID, image);
+    (void)pthread_mutex_unlock(&s->places_lock);
+    return found;
 }
 
 /* --- a range of an image -------------------------------------------------------------------- */
@@ -148,13 +220,12 @@ static bool from_spool(const struct chunks *s, const struct manifest *m, uint32_
 static bool from_here(struct chunks *s, struct site_link here, const struct manifest *m, uint32_t n,
                       char *out)
 {
-    char path[128];
+    char path[128], image[ITEM_ID];
     uint64_t offset = 0;
     size_t size = manifest_chunk_size(m, n);
     buf_auto_t body = {0};
     struct arrival a = {.body = &body, .size_max = size};
-    const char *image = places_find(&s->places, &m->chunks[n], &offset);
-    if (image == NULL) {
+    if (!find_place(s, &m->chunks[n], image, &offset)) {
         return false;
     }
     here.impatient = true;
@@ -184,8 +255,8 @@ static int from_source(struct chunks *s, struct site_link *source, const char *p
     return spool_put(&s->spool, &m->chunks[n], &frame, err);
 }
 
-int chunks_get(struct chunks *s, struct worker *w, const char *image, const char *query,
-               const struct manifest *m, uint32_t n, char *out, struct err *err)
+static int get_chunk(struct chunks *s, struct worker *w, const char *image, const char *query,
+                     const struct manifest *m, uint32_t n, char *out, struct err *err)
 {
     char path[256];
     if (from_spool(s, m, n, out) || from_here(s, w->target, m, n, out)) {
@@ -196,5 +267,14 @@ int chunks_get(struct chunks *s, struct worker *w, const char *image, const char
     for (struct retry retry = retry_begin(RETRY_BROKEN_DATA); retry_again(&retry, rv);) {
         rv = from_source(s, &w->source, path, m, n, out, err);
     }
+    return rv;
+}
+
+int chunks_get(struct chunks *s, const char *image, const char *query, const struct manifest *m,
+               uint32_t n, char *out, struct err *err)
+{
+    struct worker *w = borrow_worker(s);
+    int rv = get_chunk(s, w, image, query, m, n, out, err);
+    return_worker(s, w);
     return rv;
 }

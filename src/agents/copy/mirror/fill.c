@@ -14,7 +14,6 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/sparse.h"
 #include "tessera/base/str.h"
-#include "tessera/client/observer.h"
 #include "tessera/client/pieces_protocol.h"
 #include "tessera/client/retry.h"
 #include "tessera/model/image_form.h"
@@ -119,8 +118,7 @@ static int send_piece(struct filling *f, const json_t *upload, const struct mani
     }
     if (rv == 0) {
         gather_release(&f->gather, (uint64_t)offset, size);
-        observer_work_left(&f->mi->progress, f->mi->images_left,
-                           f->mi->bytes_later + f->size - offset - (int64_t)size);
+        atomic_store(&f->mi->bytes_of_image, offset + (int64_t)size);
     }
     return rv;
 }
@@ -308,8 +306,8 @@ static int copy_form(struct filling *f, bool stored, struct err *err)
     if (rv == 0) {
         rv = run_upload(f, err);
     }
-    if (rv == 0 && chunks->has_places) {
-        places_add(&chunks->places, id, &f->gather.manifest);
+    if (rv == 0) {
+        chunks_add_places(chunks, id, &f->gather.manifest);
     }
     return rv;
 }

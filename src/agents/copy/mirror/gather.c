@@ -3,11 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agents/batch/batch.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
-#include "tessera/client/by_manifest.h"
-#include "tessera/sys/loop.h"
 
 enum { HELD_MAX = 1 << 30 /* bytes that wait in the spool for their next use */ };
 
@@ -48,13 +47,13 @@ static void find_repeats(struct gather *g)
 int gather_open(struct gather *g, struct chunks *chunks, const char *image, const char *query,
                 struct err *err)
 {
-    struct by_manifest from = {.link = &chunks->workers[0].source, .image = image, .query = query};
     *g = (struct gather){.chunks = chunks, .image = image, .query = query};
     struct chunk_id name;
-    int rv = by_manifest_fetch(&from, &g->manifest, &name, err);
+    int rv = chunks_get_manifest(chunks, image, query, &g->manifest, &name, err);
     if (rv == 0) {
         hex_encode(name.bytes, sizeof(name.bytes), g->name);
         find_repeats(g);
+        turn_take(&g->turn, &chunks->turns, g->manifest.chunks, g->manifest.count);
     }
     return rv;
 }
@@ -66,6 +65,7 @@ bool gather_is_refused(int status)
 
 void gather_close(struct gather *g)
 {
+    turn_end(&g->turn);
     manifest_free(&g->manifest);
     free(g->repeats);
     *g = (struct gather){0};
@@ -81,15 +81,8 @@ struct part {
     const struct chunk_choice *choice;
     char *out;
     bool repeated; /* this round takes the chunks that came up earlier in the part */
-    atomic_uint next;
     atomic_bool failed;
-};
-
-struct job {
-    struct work work;
-    struct part *part;
-    struct worker *worker;
-    int status;
+    int status; /* of the first failure */
     struct err err;
 };
 
@@ -124,50 +117,41 @@ static void place(const struct part *p, uint32_t n, const char *chunk)
     memcpy(p->out + (from - p->offset), chunk + (from - begin), to - from);
 }
 
-static void job_run(struct work *work)
+static enum batch_result read_chunk(void *arg, struct batch_item item)
 {
-    struct job *job = container_of(work, struct job, work);
-    struct part *p = job->part;
+    struct part *p = arg;
     const struct gather *g = p->g;
-    char_auto_t *chunk = tsr_need(malloc(g->manifest.chunk_bytes));
-    uint32_t n;
-    while (!atomic_load(&p->failed) && (n = atomic_fetch_add(&p->next, 1)) < p->end) {
-        bool repeated = g->repeats[n].before != n && g->repeats[n].before >= p->first;
-        bool chosen = p->choice == NULL || missing_chunks_is_chosen(p->choice, n);
-        if (!chosen || chunk_id_is_zero(&g->manifest.chunks[n]) || repeated != p->repeated) {
-            continue;
-        }
-        job->status = chunks_get(g->chunks, job->worker, g->image, g->query, &g->manifest, n, chunk,
-                                 &job->err);
-        if (job->status != 0) {
-            atomic_store(&p->failed, true);
-            return;
-        }
-        place(p, n, chunk);
+    struct err err = {0};
+    uint32_t n = p->first + (uint32_t)item.number;
+    bool repeated = g->repeats[n].before != n && g->repeats[n].before >= p->first;
+    bool chosen = p->choice == NULL || missing_chunks_is_chosen(p->choice, n);
+    if (!chosen || chunk_id_is_zero(&g->manifest.chunks[n]) || repeated != p->repeated) {
+        return BATCH_DONE;
     }
+    char_auto_t *chunk = tsr_need(malloc(g->manifest.chunk_bytes));
+    int rv = chunks_get(g->chunks, g->image, g->query, &g->manifest, n, chunk, &err);
+    if (rv == 0) {
+        place(p, n, chunk);
+        return BATCH_DONE;
+    }
+    if (!atomic_exchange(&p->failed, true)) {
+        p->status = rv;
+        p->err = err;
+    }
+    return BATCH_STOP;
 }
 
-static int run_round(struct part *p, unsigned count, struct err *err)
+static int run_round(struct part *p, unsigned threads, struct err *err)
 {
-    struct job jobs[CHUNKS_WORKERS_MAX];
-    struct pool *pool = NULL;
-    atomic_store(&p->next, p->first);
-    if (thread_pool_new("mirror", count, &pool) != 0) {
-        return err_set(err, TSR_ENOMEM, "no thread can be started");
+    batch_run(&(struct batch){.name = "gather",
+                              .count = p->end - p->first,
+                              .threads = threads,
+                              .work = read_chunk,
+                              .arg = p});
+    if (p->status != 0) {
+        *err = p->err;
     }
-    for (unsigned n = 0; n < count; n++) {
-        jobs[n] =
-            (struct job){.work = {.run = job_run}, .part = p, .worker = &p->g->chunks->workers[n]};
-        pool_submit(pool, &jobs[n].work);
-    }
-    thread_pool_free(pool);
-    for (unsigned n = 0; n < count; n++) {
-        if (jobs[n].status != 0) {
-            *err = jobs[n].err;
-            return jobs[n].status;
-        }
-    }
-    return 0;
+    return p->status;
 }
 
 int gather_read(struct gather *g, const struct chunk_choice *choice, uint64_t offset, size_t size,

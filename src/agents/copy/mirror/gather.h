@@ -17,9 +17,11 @@ struct gather {
     /* private */
     struct repeat *repeats; /* one for each chunk */
     int64_t held_bytes;
+    struct turn turn;
 };
 
-/* Reads the manifest from the source. Call gather_close in either case. */
+/* Reads the manifest from the source, and waits until no other open image shares a chunk with it.
+ * Call gather_close in either case. */
 int gather_open(struct gather *g, struct chunks *chunks, const char *image, const char *query,
                 struct err *err);
 /* Whether that has failed because the source does not give this form, so that another may help. */

@@ -3,6 +3,7 @@
 #ifndef AGENTS_COPY_MIRROR_MIRROR_H
 #define AGENTS_COPY_MIRROR_MIRROR_H
 
+#include "agents/batch/turn.h"
 #include "agents/copy/migrate/migration.h"
 #include "agents/copy/mirror/decide.h"
 #include "tessera/base/assert.h"
@@ -72,6 +73,7 @@ struct mirror {
     bool delay_given;
     int64_t delay_ms, rate;
     const char *spool;
+    unsigned images_at_once; /* if they are small */
 
     struct history source, own;
     json_t *own_history;    /* as `history` in struct migration */
@@ -92,8 +94,8 @@ struct mirror {
     int64_t followed;      /* promoted images whose copies at the source follow this cluster */
     atomic_llong deactivated;
     int64_t link_bytes, reused_bytes;
-    struct progress progress;
-    int64_t images_left, bytes_later; /* the latter without the image that is being copied */
+    atomic_llong bytes_of_image; /* how far the copy of a large image is */
+    struct turns names;          /* for the switches of versions */
 };
 
 static inline struct mirror *mirror_of(const struct worker *w)
@@ -179,7 +181,12 @@ int mirror_find_lost(struct mirror *mi, struct err *err);
 int mirror_find_unserved(struct mirror *mi, struct err *err);
 int mirror_fetch_again(struct mirror *mi, struct site_link *here, const char *id, struct err *err);
 
-/* quota.c: takes the copies of deleted images out of the quota that @needy would exceed. */
+/* transfer.c: copies the data that mirror_follow has put off, and fetches lost data again. */
+int mirror_transfer(struct mirror *mi, struct err *err);
+
+/* quota.c: whether the copy of @i is known not to fit into its project's quota. */
+bool mirror_exceeds_quota(struct worker *w, const struct item *i);
+/* Takes the copies of deleted images out of that quota. No other image may be under way. */
 int mirror_free_quota(struct worker *w, const struct item *needy, struct err *err);
 /* Undoes that for a promoted image. */
 int mirror_restore_owner(struct site_link *here, const char *id, struct err *err);

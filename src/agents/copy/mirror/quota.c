@@ -21,13 +21,16 @@ static int release(struct site_link *here, const char *id, const char *project, 
     return state_change(here, id, have, want, err);
 }
 
+bool mirror_exceeds_quota(struct worker *w, const struct item *i)
+{
+    const char *project = metadata_project(w->projects, i->owner);
+    return project[0] != '\0' && migration_exceeds_quota(&w->target, project, i->size);
+}
+
 int mirror_free_quota(struct worker *w, const struct item *needy, struct err *err)
 {
     const struct mirror *mi = mirror_of(w);
     const char *project = metadata_project(w->projects, needy->owner);
-    if (project[0] == '\0' || !migration_exceeds_quota(&w->target, project, needy->size)) {
-        return 0;
-    }
     for (size_t n = 0; n < mi->m.count; n++) {
         enum action action = mi->outcomes[n].action;
         bool deleted = action == ACTION_AWAIT_DELAY || action == ACTION_AWAIT_PURGE;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agents/copy/migrate/state.h"
+#include "tessera/base/digest.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/client/connection.h"
@@ -277,7 +278,7 @@ static int switch_at_once(struct worker *w, const char *id, const json_t *replac
     return status < 0 ? err_set(err, status, "%s", why.msg) : 0;
 }
 
-int versions_switch(struct worker *w, const json_t *original, struct err *err)
+static int switch_in_turn(struct worker *w, const json_t *original, struct err *err)
 {
     namesakes_auto_t here = namesakes_of_copy(w, original);
     json_auto_t *replaced = tsr_need(json_array());
@@ -301,6 +302,18 @@ int versions_switch(struct worker *w, const json_t *original, struct err *err)
         mirror_copy_time(w, json_obj(old, "original"), local, json_obj(old, "mark"));
     }
     return rv;
+}
+
+/* The cluster's switch hides all that is listed under the name. If two new versions switched at
+ * once, one could hide the other, which its list did not have yet. */
+int versions_switch(struct worker *w, const json_t *original, struct err *err)
+{
+    const char *name = json_str_or(original, "name", "");
+    turn_auto_t turn = {0};
+    struct chunk_id key;
+    digest_of(DIGEST_SHA256, name, strlen(name), key.bytes);
+    turn_take(&turn, &mirror_of(w)->names, &key, 1);
+    return switch_in_turn(w, original, err);
 }
 
 int versions_hide_withdrawn(struct worker *w, const json_t *local, bool *hidden_out,

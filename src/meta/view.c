@@ -7,6 +7,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/manifests.h"
 
 int meta_report_damage(struct meta *m, unsigned db)
 {
@@ -179,14 +180,13 @@ bool meta_image_deleted(struct meta_view *v, const char *id)
            kv_get(v->meta->kv, v->txn, DB_TOMBSTONE, key_val(&key), &value) == 0;
 }
 
-int meta_manifest_scan(struct meta_view *v, const char *manifest_hex,
-                       bool (*cb)(void *arg, const struct meta_text *record), void *arg)
+int meta_manifest_ids(struct meta_view *v, const char *manifest_hex,
+                      bool (*cb)(void *arg, const char *id), void *arg)
 {
     struct kv_cursor *cursor;
     struct key prefix;
     struct kv_val key, value;
-    struct meta_text text;
-    bool more = true;
+    char id[64];
     if (manifest_hex == NULL || strlen(manifest_hex) != 64) {
         return 0;
     }
@@ -197,20 +197,50 @@ int meta_manifest_scan(struct meta_view *v, const char *manifest_hex,
     key_of_manifest(&prefix, manifest_hex, "");
     key = key_val(&prefix);
     rv = kv_cursor_move(v->meta->kv, cursor, KV_GE, &key, &value);
-    while (rv == 0 && more && val_starts(key, &prefix)) {
-        struct kv_val id = {(const char *)key.data + prefix.size, key.size - prefix.size};
-        rv = kv_get(v->meta->kv, v->txn, DB_IMAGE, id, &value);
-        if (rv == TSR_ENOENT ||
-            (rv == 0 && record_decode(id, value, &text.text, &text.size) != 0)) {
-            rv = meta_report_damage(v->meta, rv == 0 ? DB_IMAGE : DB_MANIFEST);
+    while (rv == 0 && val_starts(key, &prefix)) {
+        size_t size = key.size - prefix.size;
+        if (size >= sizeof(id)) {
+            rv = meta_report_damage(v->meta, DB_MANIFEST);
+            break;
         }
-        if (rv == 0) {
-            more = cb(arg, &text);
-            rv = kv_cursor_move(v->meta->kv, cursor, KV_NEXT, &key, &value);
+        memcpy(id, (const char *)key.data + prefix.size, size);
+        id[size] = '\0';
+        if (!cb(arg, id)) {
+            break;
         }
+        rv = kv_cursor_move(v->meta->kv, cursor, KV_NEXT, &key, &value);
     }
     kv_cursor_close(v->meta->kv, cursor);
     return rv == TSR_ENOENT ? 0 : rv;
+}
+
+struct manifest_scan {
+    struct meta_view *view;
+    bool (*cb)(void *arg, const struct meta_text *record);
+    void *arg;
+    int status;
+};
+
+static bool read_indexed(void *arg, const char *id)
+{
+    struct manifest_scan *scan = arg;
+    struct meta *meta = scan->view->meta;
+    struct kv_val key = {id, strlen(id)}, value;
+    struct meta_text text;
+    int rv = kv_get(meta->kv, scan->view->txn, DB_IMAGE, key, &value);
+    if (rv == TSR_ENOENT || (rv == 0 && record_decode(key, value, &text.text, &text.size) != 0)) {
+        rv = meta_report_damage(meta, rv == 0 ? DB_IMAGE : DB_MANIFEST);
+    }
+    scan->status = rv;
+    return rv == 0 && scan->cb(scan->arg, &text);
+}
+
+int meta_manifest_scan(struct meta_view *v, const char *manifest_hex,
+                       bool (*cb)(void *arg, const struct meta_text *record), void *arg)
+{
+    struct manifest_scan scan = {.view = v, .cb = cb, .arg = arg};
+    int rv = meta_manifest_ids(v, manifest_hex, read_indexed, &scan);
+    return rv != 0 ? rv : scan.status;
 }
 
 /* Where a walk continues. */

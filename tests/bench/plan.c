@@ -65,6 +65,8 @@ static struct plan_image view_of(const struct image *image)
                                 (struct stored_bytes){image->size}, SPACE_EITHER);
     view.refusal_count = 0;
     view.series = NULL;
+    view.unit = NULL;
+    view.shares_manifest = false;
     view.replicas = 0;
     view.count = view.placed = REPLICAS;
     for (size_t k = 0; k < REPLICAS; k++) {

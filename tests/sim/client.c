@@ -404,9 +404,13 @@ static uint64_t new_value(struct client *c)
  * sometimes what another image has, so that both share their replicas. */
 static uint32_t new_content(struct world *w)
 {
-    uint32_t old = w->deleted_content, twin = w->images[world_below(w, w->image_count)].content;
-    if (twin != 0 && world_below(w, 6) == 0) {
-        return world_below(w, 2) == 0 ? twin : content_like(w, twin);
+    unsigned among = w->originals != 0 ? w->originals : w->image_count;
+    uint32_t old = w->deleted_content, twin = w->images[world_below(w, among)].content;
+    if (twin != 0 && w->originals != 0) {
+        return twin;
+    }
+    if (twin != 0 && world_below(w, 3) == 0) {
+        return world_below(w, 4) != 0 ? twin : content_like(w, twin);
     }
     if (old == 0 || world_ms(w) - w->deleted_ms > DELETED_MS || world_below(w, 2) == 0) {
         return content_new(w);

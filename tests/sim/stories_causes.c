@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cluster/members/pair.h"
+#include "copies.h"
 #include "fault.h"
 #include "story.h"
 #include "tessera/model/warning.h"
@@ -226,4 +227,53 @@ void story_quiet_rebalance(struct world *w)
     }
     (void)expect_quiet(via, empty, 2000);
     story_expect(w, !is_rebalancing(via) && story_images_on(empty) > 0);
+}
+
+/* The most hosts that have the manifest of any one image on their disks. */
+static int most_holders(struct world *w)
+{
+    json_auto_t *images = records_images(host_leader(w));
+    int most = 0;
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const struct blob *manifest = content_blobs(record_content(json_array_get(images, i)))[0];
+        int holders = 0;
+        for (unsigned n = 1; n <= w->host_count; n++) {
+            holders += copy_exists(&w->hosts[n], manifest);
+        }
+        most = holders > most ? holders : most;
+    }
+    return most;
+}
+
+static bool is_gathered(struct world *w)
+{
+    return host_leader(w) != NULL && most_holders(w) == w->replicas;
+}
+
+/* The same data is uploaded again while one of its hosts is away, so the images part. A rebalance
+ * gathers them, in some runs although its leader dies. */
+void story_rebalance_of_copies(struct world *w)
+{
+    struct sim_host *via = host_leader(w), *other = story_follower(w);
+    story_upload(via, 5);
+    w->originals = w->image_count;
+    set_maintenance(via, via, true);
+    world_for(w, 3000);
+    story_upload(other, 10);
+    set_maintenance(other, via, false);
+    world_for(w, 3000);
+    story_settle(w);
+    story_expect(w, most_holders(w) > w->replicas);
+
+    json_auto_t *plan = story_result(other, "rebalance.show", json_object());
+    story_order(other, "rebalance.start", json_pack("{s:s}", "version", json_str(plan, "version")));
+    if (world_below(w, 2) == 0) {
+        world_for(w, world_below(w, 300));
+        struct sim_host *leader = host_leader(w);
+        host_crash(leader, SIM_FS_KILL);
+        host_start(leader);
+        world_for(w, 10000);
+    }
+    story_settle(w);
+    story_expect(w, world_wait(w, is_gathered, LOOK_MS, STEP_MS));
 }

@@ -28,7 +28,7 @@ const char *cmd_replica_state(const json_t *replica)
     return state;
 }
 
-/* "a b (missing) c (to go)" */
+/* "a b (missing) c (surplus)". A surplus replica stays while another image needs its data. */
 static void name_hosts(const json_t *replicas, struct buf *out)
 {
     size_t i;
@@ -39,7 +39,7 @@ static void name_hosts(const json_t *replicas, struct buf *out)
         if (strcmp(cmd_replica_state(r), "present") != 0) {
             (void)buf_printf(out, " (%s)", cmd_replica_state(r));
         } else if (!json_bool(r, "placed", true)) {
-            (void)buf_printf(out, " (to go)");
+            (void)buf_printf(out, " (surplus)");
         }
     }
 }

@@ -1,6 +1,7 @@
 /* Begins the draft for one image, and chooses the hosts that keep it. */
 #include "cluster/placement/draft.h"
 #include "cluster/placement/plan_series.h"
+#include "cluster/placement/plan_unit.h"
 #include "tessera/repair/room.h"
 
 bool draft_is_unseen(const struct draft *d, const struct spot *s)
@@ -139,6 +140,7 @@ void draft_begin(struct draft *d, struct plan *p, const struct plan_image *image
         d->costs[form] = plan_cost(p, image, form);
     }
     d->stay = d->count = 0;
+    d->follows = image->unit != NULL && image->unit->has_goal;
     d->want = plan_wanted(p, image);
     for (size_t i = 0; i < image->count; i++) {
         int host = plan_find(p, image->copies[i].host);

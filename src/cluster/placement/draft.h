@@ -25,6 +25,7 @@ struct draft {
     unsigned good;         /* replicas on hosts that are not lost */
     bool replaces, drains; /* a lost host has a replica; a leaving one has, or may have */
     bool ordered;          /* the order of the placement decides who stays */
+    bool follows;          /* the image's unit decides where it goes to even the hosts out */
     struct spot spots[PLAN_COPIES_MAX + 2 * REPLICA_HOSTS_MAX];
 };
 
@@ -62,11 +63,13 @@ bool draft_is_solid(const struct draft *d);
 bool draft_is_spot(const struct draft *d, int host);
 /* Many replicas take about as much room as the average says, but a single one may share nothing. */
 bool draft_has_room(const struct draft *d, int host);
-/* A host that has other snapshots of the series comes before all others. */
+/* A host that has other images of the series or the unit comes before all others. */
 double draft_fullness(const struct draft *d, int host);
 /* What the replica counts in the load of a host that has it. */
 int64_t draft_weight_on(const struct draft *d, int host);
 void draft_load_add(struct draft *d, int host, bool present);
+/* The image leaves a host that has its replica. */
+void draft_load_remove(struct draft *d, int host);
 void draft_add_copy(struct draft *d, int host, struct plan_change *out);
 /* Gives an image with too few hosts new ones. If not enough are found, placed hosts that have no
  * room keep their place, and fetch the replica when they get room. */
@@ -78,5 +81,14 @@ void draft_add_hosts(struct draft *d, struct plan_change *out);
 void draft_choose_surplus(struct draft *d);
 /* Puts the new host in the old one's place. The old one waits at the end of the list. */
 void draft_move_replicas(struct draft *d, struct plan_change *out, bool leads);
+
+/* --- draft_unit.c: images with one manifest (plan_unit.h) ------------------------------------- */
+
+/* First round: the image stays at spot @s. Adds it to the host's load, unless its unit is there. */
+void draft_count_stay(struct draft *d, const struct spot *s);
+/* Second round: chooses the goal of the image's gathered unit. @out gets the bytes to be copied. */
+void draft_move_unit(struct plan *p, const struct plan_image *image, struct plan_change *out);
+/* The hosts that stay become the goal of the image's unit, if it has a unit without a goal. */
+void draft_set_goal(const struct draft *d);
 
 #endif

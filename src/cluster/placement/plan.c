@@ -218,19 +218,27 @@ static void targets_set(struct plan *p, double bytes)
     }
 }
 
-void plan_counted(struct plan *p)
+void plan_set_targets(struct plan *p)
 {
     double bytes = (double)p->lacking_bytes;
     for (size_t i = 0; i < p->count; i++) {
-        inflate(p, i);
-        p->loads[i].before = p->loads[i].used;
         bytes += p->loads[i].shares ? (double)p->loads[i].used : 0;
     }
-    density_set(p);
     targets_set(p, bytes);
+    p->uneven = false;
     for (size_t i = 0; i < p->count; i++) {
         double away = (double)p->loads[i].used - p->loads[i].target;
         away = away < 0 ? -away : away;
         p->uneven = p->uneven || away * 100 > p->loads[i].target * PLAN_UNEVEN_PERCENT;
     }
+}
+
+void plan_counted(struct plan *p)
+{
+    for (size_t i = 0; i < p->count; i++) {
+        inflate(p, i);
+        p->loads[i].before = p->loads[i].used;
+    }
+    density_set(p);
+    plan_set_targets(p);
 }

@@ -14,6 +14,8 @@
  * The snapshots of a series (series.h) stay together. Each counts with an equal part of the series'
  * room. A host that has none of them must have room for all, and the others then follow for free.
  *
+ * Images with one manifest (plan_unit.h) count once on each host, and move together.
+ *
  * What a new replica costs is a range (model/space.h). The plan prefers hosts that have room for
  * its high end. If there are none, it tries those with the most free bytes, one after the other,
  * until each has refused the image.
@@ -73,14 +75,17 @@ struct plan_copy {
     bool present; /* according to the record */
 };
 
+struct plan_unit;
 struct series;
 struct plan_image {
     int64_t size; /* what a replica took when the record was written */
     struct space_data data;
     const struct plan_refusal *refusals;
     size_t refusal_count;
-    struct series *series; /* NULL: it shares no blocks. The plan notes its hosts there. */
-    unsigned replicas;     /* how many this image should have; 0 = as the others */
+    struct series *series;  /* NULL: it shares no blocks. The plan notes its hosts there. */
+    struct plan_unit *unit; /* NULL: no other image has its manifest, or it is in a series */
+    bool shares_manifest;   /* with another image, also in a series */
+    unsigned replicas;      /* how many this image should have; 0 = as the others */
     size_t count, placed;
     /* the first `placed` ones are the placement, in its order; then other hosts with a replica */
     struct plan_copy copies[PLAN_COPIES_MAX];
@@ -119,7 +124,8 @@ struct plan_load {
     bool awaited;         /* leaving hosts keep images until this one is steady */
     double share, target; /* its part of the disks, and the resulting number of bytes */
     unsigned zone;
-    bool shares; /* takes part in a rebalance */
+    bool shares;   /* takes part in a rebalance */
+    bool receives; /* the second round has given it a replica, perhaps of data that it has */
 };
 
 struct plan {
@@ -152,6 +158,8 @@ bool plan_follow(struct plan *p, const struct plan_host *hosts, size_t count);
 /* First round. Returns whether the second one has anything to do for this image. */
 bool plan_count(struct plan *p, const struct plan_image *image);
 void plan_counted(struct plan *p);
+/* Works out from the present loads what each host should hold, and whether they are uneven. */
+void plan_set_targets(struct plan *p);
 /* Second round. */
 void plan_next(struct plan *p, const struct plan_image *image, struct plan_change *out);
 /* How many replicas this image should have, as far as there are hosts. */

@@ -3,6 +3,7 @@
  */
 #include "cluster/placement/draft.h"
 #include "cluster/placement/plan_series.h"
+#include "cluster/placement/plan_unit.h"
 #include "tessera/repair/room.h"
 
 /* If no running host has a whole replica, a host whose replica is recorded as missing may still
@@ -88,6 +89,20 @@ static bool note_awaited(const struct draft *d)
     return waits || (unsure && !fetched);
 }
 
+/* What a unit lacks is only known when all its images are counted (plan_unit_counted). */
+static void count_data(const struct draft *d, bool solid)
+{
+    struct plan_unit *unit = d->image->unit;
+    if (unit == NULL) {
+        d->p->image_bytes += d->size;
+        d->p->lacking_bytes += d->size * (d->want - d->stay);
+        return;
+    }
+    d->p->image_bytes += unit->want == 0 ? d->size : 0;
+    unit->want = d->want > unit->want ? d->want : unit->want;
+    unit->unsettled = unit->unsettled || !solid;
+}
+
 /* Before anything moves, the planner must know how full each host will be. So this adds the image
  * to the load of each host that stays, and counts it for each leaving host that must still keep it,
  * which is the progress of a drain. The second round has work if the image lacks hosts or zones, or
@@ -99,23 +114,23 @@ bool plan_count(struct plan *p, const struct plan_image *image)
     draft_begin(&d, p, image);
     bool solid = draft_is_solid(&d);
     p->image_count++;
-    p->image_bytes += d.size;
-    p->lacking_bytes += d.size * (d.want - d.stay);
+    count_data(&d, solid);
     bool moving = false;
     for (unsigned i = 0; i < d.count; i++) {
         struct plan_load *load = &p->loads[d.spots[i].host];
-        load->recorded += d.spots[i].present ? d.size : 0;
-        load->recorded_high +=
-            d.spots[i].present ? d.costs[p->hosts[d.spots[i].host].form].high.n : 0;
+        if (d.spots[i].present && plan_unit_set(image->unit, d.spots[i].host, UNIT_RECORDED)) {
+            load->recorded += d.size;
+            load->recorded_high += d.costs[p->hosts[d.spots[i].host].form].high.n;
+        }
         if (d.spots[i].stays) {
             moving = moving || !d.spots[i].present;
             if (image->series != NULL) {
                 (void)series_stays(image->series, d.spots[i].host);
             }
-            draft_load_add(&d, d.spots[i].host, d.spots[i].present);
+            draft_count_stay(&d, &d.spots[i]);
         } else if (is_held(&d, &d.spots[i], solid)) {
             load->held++;
-            load->held_bytes += d.size;
+            load->held_bytes += plan_unit_set(image->unit, d.spots[i].host, UNIT_HELD) ? d.size : 0;
             load->waiting += note_awaited(&d);
         }
     }
@@ -127,9 +142,13 @@ bool plan_count(struct plan *p, const struct plan_image *image)
 void plan_next(struct plan *p, const struct plan_image *image, struct plan_change *out)
 {
     struct draft d;
-    draft_begin(&d, p, image);
     out->copies = 0;
     out->bytes = 0;
+    bool gathered = image->unit != NULL && image->unit->gathered;
+    if (gathered && !image->unit->has_goal) {
+        draft_move_unit(p, image, out);
+    }
+    draft_begin(&d, p, image);
     out->short_of = out->roomless = out->at_line = false;
     out->replaces = d.replaces;
     bool leads = plan_series_meet(image->series);
@@ -137,8 +156,11 @@ void plan_next(struct plan *p, const struct plan_image *image, struct plan_chang
     if (!out->solid) {
         draft_add_hosts(&d, out);
     } else {
-        draft_choose_surplus(&d);
+        if (!gathered) {
+            draft_choose_surplus(&d);
+        }
         draft_move_replicas(&d, out, leads);
+        draft_set_goal(&d);
     }
     write_placement(&d, out->solid, out);
     out->changed = is_changed(image, out);

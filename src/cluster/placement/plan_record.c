@@ -26,6 +26,8 @@ bool plan_record_read(const struct meta_text *text, struct plan_record *out)
     (void)str_copy(out->series, sizeof(out->series), data.series);
     out->version = data.version;
     image->series = NULL;
+    image->unit = NULL;
+    image->shares_manifest = false;
     image->data = image_data_space(&data, SPACE_EITHER);
     image->size = image->data.measured.n;
     image->refusals = NULL;

@@ -1,6 +1,7 @@
 #include "cluster/placement/plan_walk.h"
 
 #include "cluster/placement/refusals.h"
+#include "tessera/meta/manifests.h"
 #include "tessera/meta/usage.h"
 #include "tessera/repair/image_data.h"
 
@@ -8,6 +9,8 @@ struct slice {
     struct plan_walk *w;
     plan_each_fn each;
     void *arg;
+    struct meta_view *view;
+    int status;
 };
 
 static bool gather(void *arg, const struct meta_text *text)
@@ -39,10 +42,53 @@ static int find_series(struct plan_walk *w, struct meta *meta, size_t max)
     return 0;
 }
 
-static void join_series(struct plan_walk *w, struct plan_record *record)
+struct same_manifest {
+    const struct series_table *table;
+    unsigned images;
+    struct series *series; /* that began with one of them */
+};
+
+static bool note_image(void *arg, const char *id)
+{
+    struct same_manifest *found = arg;
+    found->images++;
+    found->series = found->series != NULL ? found->series : series_find(found->table, id, "");
+    return true;
+}
+
+/* Sets *@out to the unit of the image, or to NULL if no other image has its manifest. Without
+ * memory it counts as such an image, too. Returns 0, or an error of the store. */
+static int find_unit(const struct slice *s, const struct plan_record *record,
+                     struct plan_unit **out)
+{
+    struct plan_walk *w = s->w;
+    struct same_manifest found = {.table = &w->series};
+    *out = plan_unit_find(&w->units, record->manifest);
+    if (*out != NULL || w->second) {
+        return 0;
+    }
+    int rv = meta_manifest_ids(s->view, record->manifest, note_image, &found);
+    if (rv == 0 && found.images > 1) {
+        *out = plan_unit_add(&w->units, record->manifest, &record->image);
+    }
+    if (*out != NULL) {
+        (*out)->series = found.series;
+    }
+    return rv;
+}
+
+/* A copy of the image with which a series began needs the chunks that the series has. So it stays
+ * with the series, and weighs nothing, just as that image. */
+static void join_others(struct plan_walk *w, struct plan_record *record, struct plan_unit *unit)
 {
     struct series *series = series_find(&w->series, record->id, record->series);
-    if (series != NULL) {
+    series = series == NULL && unit != NULL ? unit->series : series;
+    record->image.shares_manifest = unit != NULL;
+    if (series == NULL && unit != NULL) {
+        record->image.unit = unit;
+        record->image.size = unit->size;
+        record->image.data = unit->data;
+    } else if (series != NULL) {
         record->image.series = series;
         record->image.size = record->series[0] != '\0' ? series_bytes(series) / series->count : 0;
         record->image.data = series_data(series, record->image.size);
@@ -54,10 +100,14 @@ static bool visit(void *arg, const struct meta_text *text)
     struct slice *s = arg;
     struct plan_record record;
     struct plan_change change;
+    struct plan_unit *unit;
     if (!plan_record_read(text, &record)) {
         return true;
     }
-    join_series(s->w, &record);
+    if ((s->status = find_unit(s, &record, &unit)) != 0) {
+        return false;
+    }
+    join_others(s->w, &record, unit);
     if (s->w->refusals != NULL) {
         refusals_find(s->w->refusals, record.manifest, &record.image);
     }
@@ -82,6 +132,19 @@ void plan_walk_begin(struct plan_walk *w, const struct plan_host *hosts, size_t 
 void plan_walk_end(struct plan_walk *w)
 {
     series_clear(&w->series);
+    plan_unit_clear(&w->units);
+}
+
+static int visit_slice(struct slice *s, struct meta *meta, size_t max)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(meta, &view);
+    if (rv != 0) {
+        return rv;
+    }
+    s->view = view;
+    rv = meta_walk_step_in(&s->w->walk, view, max, visit, s);
+    return rv != 0 ? rv : s->status;
 }
 
 /* The walk has two rounds. The first one only counts what each host holds, because the second one
@@ -93,7 +156,7 @@ int plan_walk_step(struct plan_walk *w, struct meta *meta, size_t max, plan_each
     if (rv != 0) {
         return rv;
     }
-    rv = meta_walk_step(&w->walk, meta, max, visit, &s);
+    rv = visit_slice(&s, meta, max);
     if (rv != 0 || !w->walk.ended) {
         return rv != 0 ? rv : TSR_EAGAIN;
     }
@@ -102,9 +165,11 @@ int plan_walk_step(struct plan_walk *w, struct meta *meta, size_t max, plan_each
     }
     size_t count = w->walk.looked;
     plan_counted(&w->plan);
+    plan_unit_counted(&w->plan, &w->units);
     w->second = true;
     meta_walk_begin(&w->walk);
-    w->needed = w->needed || (w->plan.balance && w->plan.uneven);
+    /* Images with one manifest may have parted although the hosts are even. */
+    w->needed = w->needed || (w->plan.balance && (w->plan.uneven || w->units.first != NULL));
     if (!w->needed && !w->whole) {
         return 0;
     }

@@ -6,6 +6,7 @@
 #define CLUSTER_PLACEMENT_PLAN_WALK_H
 
 #include "cluster/placement/plan_record.h"
+#include "cluster/placement/plan_unit.h"
 #include "cluster/placement/series.h"
 #include "tessera/meta.h"
 #include "tessera/meta/walk.h"
@@ -22,6 +23,7 @@ struct plan_walk {
     const struct refusals *refusals; /* NULL, until the owner sets it after plan_walk_begin */
     bool has_series;                 /* `series` is complete, so the first round has begun */
     struct series_table series;
+    struct plan_unit_table units; /* the first round finds them */
     struct meta_walk walk;
 };
 

@@ -156,7 +156,11 @@ static void count_copies(struct ask *ask, const struct plan_image *image)
             struct ask_part *part = moving ? &ask->moving[at] : &ask->lacking[at];
             part->images++;
             part->sourceless += !has_source(&ask->walk.plan, image);
-            part->bytes += plan_cost(&ask->walk.plan, image, ask->walk.plan.hosts[at].form).high.n;
+            if (!plan_unit_has(image->unit, at, UNIT_RECORDED) &&
+                plan_unit_set(image->unit, at, UNIT_SURVEYED)) {
+                part->bytes +=
+                    plan_cost(&ask->walk.plan, image, ask->walk.plan.hosts[at].form).high.n;
+            }
         }
     }
 }
@@ -191,7 +195,11 @@ static bool each(void *arg, const struct plan_record *record, const struct plan_
     if (ask->kind == ASK_DRAIN && change->short_of && has_host(ask, &record->image)) {
         ask->stuck++;
         ask->without_room += change->roomless;
-        ask->stuck_bytes += change->roomless ? size : 0;
+        int host = plan_find(&ask->walk.plan, ask->host);
+        if (change->roomless &&
+            (host < 0 || plan_unit_set(record->image.unit, host, UNIT_SURVEYED))) {
+            ask->stuck_bytes += size;
+        }
     }
     if (ask->walk.plan.cautious && (change->copies > 0 || change->roomless) &&
         has_host(ask, &record->image)) {

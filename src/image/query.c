@@ -442,8 +442,8 @@ static int word_of(const char *const *words, size_t count, const char *value, co
 static int parameter(struct query *q, const char *name, const char *value, size_t limit_max,
                      struct err *err)
 {
-    static const char *const visibilities[] = {"public",    "private", "shared",
-                                               "community", "all",     ""};
+    static const char *const visibilities[] = {"public", "private", "shared", "community",
+                                               "all",    "offered", ""};
     static const char *const memberships[] = {"accepted", "pending", "rejected", "all"};
     if (is(name, "limit")) {
         return limit_of(q, value, limit_max);

@@ -34,6 +34,11 @@ int visibility_scope_of(const struct meta_image_query *q, struct visibility_scop
     unsigned asked = VISIBLE_ALL, members;
     bool def = q->visibility == NULL;
     *out = (struct visibility_scope){.project = q->project, .public_domain = q->public_domain};
+    if (is(q->visibility, "offered")) { /* only what memberships show, also to administrators */
+        int rv = member_bits(q->member_status, &members);
+        out->members = q->project != NULL && !q->shares_ended ? members : 0;
+        return rv;
+    }
     if (!def && *q->visibility != 0 && (asked = visibility_bit(q->visibility)) == 0) {
         return TSR_EINVAL;
     }

@@ -306,6 +306,8 @@ static void lists_have_what_the_caller_may_see(void **state)
         {"limit=1000&visibility=shared", {"s", "s", "", "", "s"}},
         {"limit=1000&member_status=pending", {"pscu", "pscu", "su", "u", "psu"}},
         {"limit=1000&member_status=all&visibility=shared", {"s", "s", "s", "", "s"}},
+        {"limit=1000&member_status=pending&visibility=offered", {"", "", "s", "", ""}},
+        {"limit=1000&visibility=offered", {"", "", "", "", ""}},
     };
     for (int kind = 0; kind < KINDS; kind++) {
         make_queued(kind);

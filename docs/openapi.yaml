@@ -3579,6 +3579,42 @@ paths:
         '401': {$ref: '#/components/responses/Unauthorized'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/project-names:
+    get:
+      operationId: listProjectNames
+      tags: [Projects]
+      summary: List the names of an external Keystone's projects
+      description: >
+        Administrators get all projects, and other users those on which they have a role. The host asks Keystone with the caller's
+        token, and then as its service user. What neither may read is left out. With the embedded identity service, the reply is 409.
+      x-access: user
+      parameters:
+      - name: image
+        in: query
+        description: The id of a shared image that the caller sees. Only its owner is then listed.
+        schema: {type: string}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [projects]
+                properties:
+                  projects:
+                    type: array
+                    items:
+                      type: object
+                      required: [id, name, domain_id]
+                      properties: {id: {type: string}, name: {type: string}, domain_id: {type: string}, domain_name: {type: string}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/image-faults:
     get:
       operationId: listImageFaults

@@ -9,6 +9,14 @@
 #include "tessera/identity/keystone.h"
 #include "tessera/sys/http_client.h"
 
+/* In the place of passing a call on, a relay can ask for the names of projects. */
+enum keystone_names {
+    KEYSTONE_NAMES_NONE,
+    KEYSTONE_NAMES_ONE, /* of `project` */
+    KEYSTONE_NAMES_OWN, /* of those on which the token's user has a role */
+    KEYSTONE_NAMES_ALL,
+};
+
 /* The caller owns it and may not touch it until cb has run. Texts and body are borrowed until
  * then. */
 struct keystone_relay {
@@ -16,10 +24,13 @@ struct keystone_relay {
     const char *method, *path;   /* path: after "/v3" */
     const char *token, *subject; /* X-Auth-Token, X-Subject-Token; NULL: none */
     json_t *body;                /* or NULL */
+    enum keystone_names names;
+    const char *project;
     void (*cb)(struct keystone_relay *relay, int status);
     void *arg;
-    struct http_client_reply reply; /* out, on 0: free it */
-    struct err err;                 /* out, otherwise */
+    struct http_client_reply reply; /* out, on 0 without names: free it */
+    json_t *projects; /* out, on 0 with names: a new [{id name domain_id domain_name}] */
+    struct err err;   /* out, otherwise */
     /* private */
     struct work work;
     struct list link;

@@ -11,6 +11,7 @@
 #include "api/ui/about.h"
 #include "api/ui/faults.h"
 #include "api/ui/properties.h"
+#include "api/ui/relay.h"
 #include "tessera/base/id.h"
 #include "tessera/image.h"
 
@@ -81,6 +82,7 @@ const struct api_route api_rights_routes[] = {
     {HTTP_METHOD_GET, "/v1/rights", rights, API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/images/{}/about", about_image, API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/image-faults", faults_list, API_READ | API_NO_BODY},
+    {HTTP_METHOD_GET, "/v1/project-names", relay_project_names, API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/properties/check", properties_check, API_JSON},
     {0},
 };

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "identity/keystone/internal.h"
+#include "identity/keystone/names.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
@@ -45,6 +46,10 @@ static void relay_run(struct work *work)
                                  .large = true, /* projects, or a token with its catalog */
                                  .deadline_ms = keystone_deadline(k)};
     relay->err = (struct err){0};
+    if (relay->names != KEYSTONE_NAMES_NONE) {
+        relay->status = keystone_names_read(k, relay);
+        return;
+    }
     relay->status = keystone_call(k, &q, &relay->reply, &relay->err);
     /* A logout may have taken effect although its reply was lost. */
     if (strcmp(relay->method, "DELETE") == 0 && relay->subject != NULL) {

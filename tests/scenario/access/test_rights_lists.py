@@ -95,6 +95,7 @@ NO_LISTS = re.compile("|".join((
     r"/v2/images/\{\}/(file|locations)|/v2/cache/nodes/\{\}|/v1/(images|backup/images|uploads|downloads|links|hosts)/\{\}/.*|/v1/(openrc|admin-endpoint|backup|reset)",  # one item
     r"/v1/(cache-orders|ceph/images|merge-bases|mirror/deletions|mirror/images)/\{\}",  # one item
     r"/v1/keystone/registrations",  # only for administrators, and about no project
+    r"/v1/project-names",  # only with an external Keystone: test_ui_keystone.py
     V3 + r"/auth/(tokens|domains|system|catalog)",  # where the caller may log in
     V3 + r"/(roles/\{\}/implies|role_inferences)",  # built in
     V3 + r"/(OS-.*|groups.*|credentials.*|policies|limits|registered_limits|users/\{\}/(groups|credentials/OS-EC2))",  # always empty

@@ -19,7 +19,7 @@ ACCESS = {"API_LOCAL": "local", "API_ADMIN": "admin", "API_OPEN": "open", "API_T
 JSON = "application/json"
 # These need Keystone, a fault or a further host to succeed, so only their refusals are checked.
 ONLY_REFUSED = {"registerInKeystone", "unregisterFromKeystone", "takeOver", "admitHost", "exchangeGeneration", "initCluster",
-                "joinCluster", "drillRestore", "adoptDisk", "refetchDisk"}
+                "joinCluster", "drillRestore", "adoptDisk", "refetchDisk", "listProjectNames"}
 
 
 def strict(node, document):

@@ -46,6 +46,7 @@ GET    /ui/none/none                 | anybody        | 404
 GET    /ui/ca.pem                    | anybody        | 200
 GET    /v1/endpoints                 | token          | 200
 GET    /v1/image-faults              | token          | 200
+GET    /v1/project-names             | token          | -
 GET    /v1/rights                    | token          | 200
 POST   /v1/properties/check <empty>  | token          | 400
 GET    /v1/admin-endpoint            | token          | 200

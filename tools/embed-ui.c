@@ -24,7 +24,7 @@
 
 #include "tessera/model/warning_codes.h"
 
-enum { FILES_MAX = 64, NAMES_MAX = 1024, NAME_SIZE = 64, GZIP = 16 + MAX_WBITS };
+enum { FILES_MAX = 128, NAMES_MAX = 1024, NAME_SIZE = 64, GZIP = 16 + MAX_WBITS };
 static const char joined_name[] = "app.js";
 
 struct text {

@@ -1,7 +1,11 @@
 // The page Activity: jobs and events. Members see the imports and the events of their project.
-import { call, every, frozen, isReader } from './api.js';
+import { call, frozen } from './api.js';
+import { ask, attempt } from './dialog.js';
 import { allEvents, forgetEvents, readAllEvents } from './events.js';
-import { ask, attempt, bones, bytes, cap, html, moment, nothing, of, problem, span, update } from './ui.js';
+import { isReader } from './session.js';
+import { bones, html, nothing, problem, update } from './ui.js';
+import { bytes, cap, moment, of, span } from './words.js';
+import { every } from './work.js';
 
 const ROWS = 10; // jobs that are shown at first, unless more are running
 const SHAPES = { running: 'run', waiting: 'wa', paused: 'wa', failed: 'bad', done: 'ok' };

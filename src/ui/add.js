@@ -1,24 +1,35 @@
-// The three ways in: a file, a URL, and commands to copy.
-import { Failure, call, health, lastTask, lost, patch, pause, session } from './api.js';
-import { attempt, bytes, copyButton, decoded, fail, html, labelled, nothing, open, options, problem, say, update } from './ui.js';
+// The forms with which a file is uploaded, or a URL is imported.
+import { call, lastTask, lost, patch } from './api.js';
+import { checksumFor, fileNameOf } from './checksum.js';
+import { ask } from './dialog.js';
+import { Failure, inPageWords } from './failure.js';
+import { FORMATS } from './fields.js';
 import { inspect } from './file.js';
-import { nameOf, refresh } from './list.js';
+import { nameOf, readQuota } from './list.js';
+import { markOf } from './marks.js';
 import { mayBe } from './rights.js';
-import { asOva, importReport, isDescriptor, otherDisks } from './unpack.js';
-import { announce, startUpload } from './upload.js';
-
-export const FORMATS = ['qcow2', 'raw', 'vmdk', 'vhd', 'vhdx', 'vdi', 'iso'];
+import { health } from './status.js';
+import { html, labelled, note, nothing, options, say, update } from './ui.js';
+import { asOva, isDescriptor } from './unpack.js';
+import { correctImport, importOf, startImport, startUpload, unfinishedWith } from './upload.js';
+import { bytes } from './words.js';
+import { optional, pause, throwIfStopped } from './work.js';
 
 const PACKED = /\.(tar\.)?(gz|xz|bz2|zst)$|\.(tar|tgz|txz|zip|ova|ovf)$/i;
-const plainName = (file) => file.replace(/^.*\//, '').replace(PACKED, '').replace(/\.(qcow2|img|raw|vmdk|vhdx?|vdi|iso)$/i, '');
+const plainName = (file) =>
+  file
+    .replace(/^.*\//, '')
+    .replace(PACKED, '')
+    .replace(/\.(qcow2|img|raw|vmdk|vhdx?|vdi|iso)$/i, '');
 
 // ---- what may be stored -----------------------------------------------------------------------
 
 /** What the project may still store, or null: no limit. */
 async function roomLeft() {
-  const { usage } = await call('GET', '/v2/info/usage');
-  const q = usage.image_size_total;
-  return q && q.limit >= 0 ? Math.max(0, (q.limit - q.usage) * 1048576) : null;
+  const { limits, usage } = await readQuota();
+  return limits.image_size_total >= 0
+    ? Math.max(0, limits.image_size_total * 2 ** 20 - (usage?.size_bytes ?? 0))
+    : null;
 }
 
 /** The formats that new images may have, which the setting disk_formats can narrow. */
@@ -26,7 +37,7 @@ let offered = FORMATS;
 
 /** The hosts check the format in any case, so the menu stays as it is if they do not answer. */
 async function readOffered() {
-  const formats = (await call('GET', '/v2/schemas/image').catch(() => null))?.properties?.disk_format?.enum;
+  const formats = (await optional(call('GET', '/v2/schemas/image')))?.properties?.disk_format?.enum;
   offered = formats ? FORMATS.filter((f) => formats.includes(f)) : offered;
   update();
 }
@@ -37,22 +48,64 @@ const formatOf = (form) => form.format || (offered.includes('raw') ? 'raw' : (of
 // ---- the form ---------------------------------------------------------------------------------
 
 /** Each dialog begins with these, so that nothing is left of the one before. Without a format, the hosts detect it. */
-const blank = () => ({ name: '', format: '', visibility: 'private', firmware: '', system: '', disks: 'all', disk: '', error: null });
+const blank = () => ({
+  name: '',
+  format: '',
+  visibility: 'private',
+  firmware: '',
+  system: '',
+  disks: 'all',
+  disk: '',
+  error: null,
+});
 
-const select = (form, key, pairs) => html`<select name=${key} @change=${(e) => ((form[key] = e.target.value), update())}>${options(pairs, form[key])}</select>`;
+const select = (form, key, pairs) =>
+  html`<select name=${key}
+    @change=${(e) => ((form[key] = e.target.value), update())}>${options(pairs, form[key])}</select>`;
 
 const DETECT = ['', 'Detect automatically'];
 const choices = (formats) => formats.map((f) => [f, f]);
-const VISIBILITIES = [['private', 'Private: this project'], ['shared', 'Shared: projects that you choose'], ['community', 'Community: all, if they ask'], ['public', 'Public: all projects']];
+const VISIBILITIES = [
+  ['private', 'Private: this project'],
+  ['shared', 'Shared: projects that you choose'],
+  ['community', 'Community: all, if they ask'],
+  ['public', 'Public: all projects'],
+];
 /** By the values of os_distro; `linux` is only an os_type. */
-const SYSTEMS = { debian: 'Debian', fedora: 'Fedora', rhel: 'Red Hat Enterprise Linux', rocky: 'Rocky Linux', ubuntu: 'Ubuntu', linux: 'Other Linux', windows: 'Windows' };
+const SYSTEMS = {
+  debian: 'Debian',
+  fedora: 'Fedora',
+  rhel: 'Red Hat Enterprise Linux',
+  rocky: 'Rocky Linux',
+  ubuntu: 'Ubuntu',
+  linux: 'Other Linux',
+  windows: 'Windows',
+};
+
+export function nameField(form) {
+  const typed = (event) => Object.assign(form, { name: event.target.value, named: true });
+  return labelled(
+    'Name',
+    html`<input name="name" required pattern="(?=.*\\S).{0,255}"
+    title="Up to 255 characters, and not only spaces" .value=${form.name} @input=${typed} />`,
+  );
+}
+
+export const visibilityField = (form) =>
+  labelled(
+    'Visibility',
+    select(
+      form,
+      'visibility',
+      VISIBILITIES.filter(([v]) => mayBe(v) || v === form.visibility),
+    ),
+  );
 
 function common(form, formats) {
   const unset = ['', form.unpack ? 'As the OVA says, if any' : 'Not specified'];
-  return html`${labelled('Name', html`<input name="name" required pattern=".{0,255}" title="Up to 255 characters" .value=${form.name} @input=${(e) => ((form.name = e.target.value), (form.named = true))} />`)}
+  return html`${nameField(form)}
     <div class="row">
-      ${labelled('Format', select(form, 'format', formats), form.hint?.(form))}
-      ${labelled('Visibility', select(form, 'visibility', VISIBILITIES.filter(([v]) => mayBe(v))))}
+      ${labelled('Format', select(form, 'format', formats), form.hint?.(form))}${visibilityField(form)}
     </div>
     <div class="row">
       ${labelled('Firmware', select(form, 'firmware', [unset, ['bios', 'BIOS'], ['uefi', 'UEFI']]))}
@@ -60,11 +113,28 @@ function common(form, formats) {
     </div>`;
 }
 
-const DISKS = [['all', 'One image for each disk'], ['boot', 'Only the disk that boots'], ['named', 'Only the disk that I name']];
-const diskField = (form) => labelled('Disk', html`<input name="disk" required pattern=".*\\S.*" .value=${form.disk} @input=${(e) => (form.disk = e.target.value)} />`, 'Its file name or its number; 1 boots');
-const diskChoice = (form, hint) =>
-  form.unpack ? html`<div class="row">${labelled('If there are several disks', select(form, 'disks', DISKS), form.disks === 'all' && hint)}${form.disks === 'named' ? diskField(form) : nothing}</div>` : nothing;
-const diskOf = (form) => (form.disks === 'named' ? form.disk.trim() : '1');
+const DISKS = [
+  ['all', 'One image for each disk'],
+  ['boot', 'Only the disk that boots'],
+  ['named', 'Only the disk that I name'],
+];
+const diskField = (form) =>
+  labelled(
+    'Disk',
+    html`<input name="disk" required pattern=".*\\S.*" .value=${form.disk}
+    @input=${(e) => (form.disk = e.target.value)} />`,
+    'Its file name or its number; 1 boots',
+  );
+
+function diskChoice(form) {
+  const choice = labelled('If there are several disks', select(form, 'disks', DISKS));
+  return form.unpack
+    ? html`<div class="row">${choice}${form.disks === 'named' ? diskField(form) : nothing}</div>`
+    : nothing;
+}
+
+const unpackingOf = (form) =>
+  form.unpack ? { disk: form.disks === 'named' ? form.disk.trim() : '1', allDisks: form.disks === 'all' } : {};
 
 /** The properties that the user has chosen. They win over those of an OVA. */
 const guestOf = ({ firmware, system }) => ({
@@ -73,37 +143,35 @@ const guestOf = ({ firmware, system }) => ({
   ...(system && system !== 'linux' && { os_distro: system }),
 });
 
-const fieldsOf = (form) => ({ name: form.name.trim(), disk_format: formatOf(form), container_format: 'bare', visibility: form.visibility, ...guestOf(form) });
+const fieldsOf = (form) => ({
+  name: form.name.trim(),
+  disk_format: formatOf(form),
+  container_format: 'bare',
+  visibility: form.visibility,
+  ...guestOf(form),
+});
 
-const foot = (close, yes, ready) => html`<footer><span class="sp"></span><button type="button" class="btn" @click=${close}>Cancel</button><button class="btn pri" ?disabled=${!ready}>${yes}</button></footer>`;
+/** What the form had that has given an image these fields, and a job this choice of disks. */
+function formOf(fields, { disk = '1', allDisks }) {
+  const system = [fields.os_distro, fields.os_type].find((name) => Object.hasOwn(SYSTEMS, name)) ?? '';
+  const disks = allDisks ? 'all' : disk === '1' ? 'boot' : 'named';
+  const { name, visibility, hw_firmware_type: firmware = '' } = fields;
+  return { name: name ?? '', named: true, visibility, firmware, system, disks, disk };
+}
 
 /** Opens a form that keeps what was typed when its work fails. */
-function openForm(title, form, fields, yes, run) {
+function openForm(title, form, text, yes, work) {
   form.offer = readOffered();
-  const draw = (close) => {
-    const submit = async (event) => {
-      event.preventDefault();
-      Object.assign(form, { busy: true, error: null });
-      update();
-      try {
-        await Promise.race([form.offer, pause(2000)]);
-        await run(form);
-        close();
-      } catch (error) {
-        fail(form, error);
-      }
-      form.busy = false;
-      update();
-    };
-    return html`<form @submit=${submit}><header><h1>${title}</h1></header>
-      <div class="in">${problem(form.error)}${fields()}</div>${foot(close, yes, !form.busy && (form.ready?.() ?? true))}</form>`;
+  const run = async (values, signal) => {
+    await Promise.race([form.offer, pause(2000)]);
+    throwIfStopped(signal);
+    await work(signal);
   };
-  open(draw, { form });
+  ask({ title, text, yes, run, form, ready: form.ready, fill: true });
 }
 
 // ---- a file -----------------------------------------------------------------------------------
 
-/** What inspect() calls the files that the hosts can unpack. */
 const WHOLE_FOLDER = 'Of an exported folder, choose all files together: one .ovf, its .mf and the disks.';
 
 /** The one file that is sent. */
@@ -113,7 +181,12 @@ function fileOf(files) {
     return asOva(files);
   }
   if (descriptors || files.length > 1) {
-    throw new Failure(files.length > 1 ? 'These files are not those of one virtual machine.' : 'This file only describes a virtual machine.', { help: WHOLE_FOLDER });
+    throw new Failure(
+      files.length > 1
+        ? 'These files are not those of one virtual machine.'
+        : 'This file only describes a virtual machine.',
+      { help: WHOLE_FOLDER },
+    );
   }
   return files[0];
 }
@@ -123,30 +196,49 @@ async function examine(form, file) {
   if (!file.size) {
     throw new Failure('This file is empty.', { help: 'Choose another one.' });
   }
-  const found = await inspect(file).catch(() => Promise.reject(new Failure('The file cannot be read.', { help: 'Check who may read it, or choose another one.' })));
+  const [found, mark] = (await optional(Promise.all([inspect(file), markOf(file)]))) ?? [];
+  if (!found) {
+    throw new Failure('The file cannot be read.', { help: 'Check who may read it, or choose another one.' });
+  }
   const unpack = isDescriptor(file) || found.other?.kind === 'unpackable';
   if (found.other && !unpack) {
-    throw new Failure(`This file is ${found.other.name}, and a VM cannot start from it.`, { help: found.other.kind === 'packed' ? 'Decompress or extract it first, and choose the disk that comes out.' : 'Choose the image of a disk.' });
+    throw new Failure(`This file is ${found.other.name}, and a VM cannot start from it.`, {
+      help:
+        found.other.kind === 'packed'
+          ? 'Decompress or extract it first, and choose the disk that comes out.'
+          : 'Choose the image of a disk.',
+    });
   }
   if (unpack && !(await call('GET', '/v2/info/import'))['import-methods'].value.includes('glance-direct')) {
-    throw new Failure('The hosts cannot unpack this file, because the setting import_methods lacks glance-direct.', { help: 'Use “tessera image upload --unpack”.' });
+    throw new Failure('The hosts cannot unpack this file, because the setting import_methods lacks glance-direct.', {
+      help: 'Use “tessera image upload --unpack”.',
+    });
   }
   await Promise.race([form.offer, pause(2000)]);
   if (!unpack && !offered.includes(found.format)) {
-    throw new Failure(`This file is ${found.format}, and the library takes no new images of that format.`, { help: offered.length ? `Convert it to ${offered.join(' or ')}.` : '' });
+    throw new Failure(`This file is ${found.format}, and the library takes no new images of that format.`, {
+      help: offered.length ? `Convert it to ${offered.join(' or ')}.` : '',
+    });
   }
   const room = await Promise.race([form.room, pause(2000).then(() => null)]);
-  if (room !== null && file.size > room && !unpack) {
-    throw new Failure(`The project may store ${bytes(room)} more, and this file has ${bytes(file.size)}.`, { help: 'Delete images that nobody needs, or ask for a higher quota.' });
+  const [earlier] = unfinishedWith(mark);
+  if (room !== null && file.size > room && !unpack && !earlier) {
+    throw new Failure(`The project may store ${bytes(room)} more, and this file has ${bytes(file.size)}.`, {
+      help: 'Delete images that nobody needs, or ask for a higher quota.',
+    });
   }
-  return { file, unpack, name: plainName(file.name), format: unpack ? '' : found.format, found: found.format, sure: found.sure };
+  const format = unpack ? '' : (earlier?.fields.disk_format ?? found.format);
+  const chosen = earlier ? formOf(earlier.fields, earlier) : { name: plainName(file.name) };
+  return { file, mark, earlier, unpack, format, found: found.format, sure: found.sure, ...chosen };
 }
 
 /** Another file starts the form anew, except for the visibility. */
 async function take(form, files) {
   Object.assign(form, blank(), { file: null, files, visibility: form.visibility });
   update();
-  const taken = await Promise.resolve(files).then((all) => examine(form, fileOf(all))).catch((error) => ({ error }));
+  const taken = await Promise.resolve(files)
+    .then((all) => examine(form, fileOf(all)))
+    .catch((error) => ({ error }));
   if (form.files === files) {
     Object.assign(form, taken);
     update();
@@ -161,6 +253,13 @@ function hint(form) {
     return `The file itself is ${form.found === 'raw' ? 'in no such format' : form.found}`;
   }
   return form.sure ? 'Read from the file' : 'Nothing in the file shows that it is a disk';
+}
+
+function refusesNow() {
+  const why = lost
+    ? 'this page reaches no host'
+    : health.service?.upload.answer === 'no' && health.service.upload.reason;
+  return why ? note(`The library takes no images now, as ${why}. Try again when that is over.`) : nothing;
 }
 
 export function openUpload(files = []) {
@@ -178,17 +277,22 @@ export function openUpload(files = []) {
       take(form, [...event.dataTransfer.files]);
     }
   };
-  openForm(
-    'Upload image',
-    form,
-    () => html`${health.service?.upload.answer !== 'no' && !lost ? nothing : html`<div class="note"><p>The library takes no images now, as ${lost ? 'this page reaches no host' : health.service.upload.reason}. Try again when that is over.</p></div>`}
-      <div class="drop" @dragover=${(e) => over(e, true)} @dragleave=${(e) => over(e, false)} @drop=${drop}>
-        ${form.file ? html`<b>${form.files.map((f) => f.name).join(', ')}</b><span class="mut">${bytes(form.file.size)}</span>` : html`<span>Drop an image file here, or choose one. An OVA works too, and so do the files of an exported folder.</span>`}
-        <input type="file" multiple aria-label="Image file" @change=${(e) => e.target.files[0] && take(form, [...e.target.files])} />
-      </div>
-      ${form.file ? html`${common(form, form.unpack ? [DETECT] : choices(offered))}${diskChoice(form, '')}` : nothing}`,
-    'Upload',
-    async () => startUpload(form.file, fieldsOf(form), form.unpack ? { disk: diskOf(form), allDisks: form.disks === 'all' } : {}),
+  const invitation =
+    'Drop an image file here, or choose one. An OVA works too, and so do the files of an exported folder.';
+  const chosen = () => html`<b>${form.files.map((f) => f.name).join(', ')}</b>
+    <span class="mut">${bytes(form.file.size)}</span>`;
+  const continues = 'This file has an unfinished upload. With the choices below, that one continues.';
+  const fields = () => html`${form.earlier ? note(continues) : nothing}
+    ${common(form, form.unpack ? [DETECT] : choices(offered))}${diskChoice(form)}`;
+  const text = () => html`${refusesNow()}
+    <div class="drop" @dragover=${(e) => over(e, true)} @dragleave=${(e) => over(e, false)} @drop=${drop}>
+      ${form.file ? chosen() : html`<span>${invitation}</span>`}
+      <input type="file" multiple aria-label="Image file"
+        @change=${(e) => e.target.files[0] && take(form, [...e.target.files])} />
+    </div>
+    ${form.file ? fields() : nothing}`;
+  openForm('Upload image', form, text, 'Upload', () =>
+    startUpload(form.file, form.mark, fieldsOf(form), unpackingOf(form)),
   );
   if (files.length) {
     take(form, files);
@@ -197,199 +301,82 @@ export function openUpload(files = []) {
 
 // ---- a URL ------------------------------------------------------------------------------------
 
-/** The request's `method`. The checksum is digits, perhaps with their algorithm or as a line of a list, or the URL of such a list. */
+/** The request's `method`, but for the disk. */
 function methodOf(form) {
-  const typed = form.checksum.trim();
-  const check = /^https?:\/\//i.test(typed) ? { checksum_url: typed } : typed && { checksum: /\b(\w+:)?[\da-f]{32,}\b/i.exec(typed)?.[0] ?? typed };
-  const unpack = form.unpack ? { unpack: true, disk: diskOf(form) } : form.decided && { unpack: false };
-  return { name: 'web-download', uri: form.address.trim(), ...check, ...unpack, ...(!form.format && { detect_format: true }) };
+  const uri = form.address.trim();
+  const unpack = (form.unpack || form.decided) && { unpack: form.unpack };
+  const format = !form.format && { detect_format: true };
+  return { name: 'web-download', uri, ...checksumFor(uri, form.checksum), ...unpack, ...format };
 }
-
-const checks = (form) => html`${labelled('Checksum', html`<input name="checksum" spellcheck="false" autocomplete="off" placeholder="Optional" .value=${form.checksum} @input=${(e) => (form.checksum = e.target.value)} />`, 'The SHA-256 or SHA-512 of the published file, or the URL of a list such as SHA256SUMS')}
-  <label class="tick"><input name="unpack" type="checkbox" .checked=${form.unpack} @change=${(e) => ((form.unpack = e.target.checked), (form.decided = true), update())} /> Unpack a compressed file or an archive</label>`;
 
 /** The name and the unpacking follow the URL until the user has chosen them. */
 function typed(form, address) {
-  const file = address.trim().split(/[?#]/)[0];
   form.address = address;
-  form.unpack = form.decided ? form.unpack : PACKED.test(file);
-  form.name = form.named ? form.name : plainName(decoded(file));
+  form.unpack = form.decided ? form.unpack : PACKED.test(fileNameOf(address));
+  form.name = form.named ? form.name : plainName(fileNameOf(address));
   update();
 }
 
-/** Creates an image, and starts its import. If that is refused, no image is left. */
-async function startImport(fields, method) {
-  const { id } = await call('POST', '/v2/images', { body: fields });
-  try {
-    await call('POST', `/v2/images/${id}/import`, { body: { method } });
-  } catch (error) {
-    await call('DELETE', `/v2/images/${id}`).catch(() => {});
-    throw error;
-  }
-  return id;
+function urlFields(form, formats, hint) {
+  const url = html`<input name="url" type="url" required placeholder="https://" .value=${form.address}
+    @input=${(e) => typed(form, e.target.value)} />`;
+  const checksum = html`<input name="checksum" spellcheck="false" autocomplete="off" placeholder="Optional"
+    .value=${form.checksum} @input=${(e) => (form.checksum = e.target.value)} />`;
+  const unpack = (event) => (Object.assign(form, { unpack: event.target.checked, decided: true }), update());
+  const which = 'The SHA-256 or SHA-512 of the published file, or the URL of a list such as SHA256SUMS';
+  return html`${labelled('URL', url, hint)}${common(form, [DETECT, ...choices(formats)])}
+    ${labelled('Checksum', checksum, which)}
+    <label class="tick"><input name="unpack" type="checkbox" .checked=${form.unpack} @change=${unpack} />
+      Unpack a compressed file or an archive</label>
+    ${diskChoice(form)}`;
 }
 
-/** The image of a failed try gives way to a new one, because all that was typed may have been corrected. */
-async function importUrl(form) {
-  const failed = form.image && (await call('GET', `/v2/images/${form.image}`).catch(() => null));
-  if (failed?.status === 'queued') {
-    await call('DELETE', `/v2/images/${failed.id}`).catch(() => {}); // otherwise the list shows it as failed
-  }
-  form.image = await startImport(fieldsOf(form), methodOf(form));
-  watch({ ...form });
-  refresh();
+export function openUrl() {
+  const form = { ...blank(), address: '', checksum: '', unpack: false };
+  const text = () => html`<p>The library downloads the image by itself; this page may be closed meanwhile.
+    Further disks of an OVA follow when it is open again.</p>${urlFields(form, offered)}`;
+  const run = (signal) => startImport({ fields: fieldsOf(form), method: methodOf(form), ...unpackingOf(form) }, signal);
+  openForm('Import from URL', form, text, 'Import', run);
 }
 
-async function imported(form) {
-  const image = await call('GET', `/v2/images/${form.image}`);
-  announce(image, importReport(image));
-  for (const { disk, fields } of form.unpack && form.disks === 'all' ? otherDisks(image) : []) {
-    await importUrl({ ...form, ...blank(), name: fields.name, named: true, visibility: fields.visibility, disks: 'named', disk, image: null });
-  }
-}
-
-/** Follows the import to its end, or to a logout; when it fails, the form comes back as it was, with the reason. */
-async function watch(form) {
-  for (;;) {
-    await pause(1500);
-    const task = session && (await lastTask(form.image).catch(() => null));
-    if (!session) {
-      return undefined;
-    }
-    if (task?.status === 'success') {
-      await attempt(() => imported(form));
-      return refresh();
-    }
-    if (task?.status === 'failure' && !document.querySelector('dialog')) {
-      const error = new Failure(task.message || 'The import failed.', { help: 'Correct it, and try again.' });
-      refresh();
-      return openUrl({ ...form, error, busy: false });
-    }
-    if (!task && !(await call('GET', `/v2/images/${form.image}`).catch((e) => e.status !== 404))) {
-      return undefined; // the image was deleted meanwhile
-    }
-  }
-}
-
-export function openUrl(form = { ...blank(), address: '', checksum: '', unpack: false }) {
-  openForm(
-    'Import from URL',
-    form,
-    () => html`<p>The library downloads the image by itself; this page may be closed meanwhile.</p>
-      ${labelled('URL', html`<input name="url" type="url" required placeholder="https://" .value=${form.address} @input=${(e) => typed(form, e.target.value)} />`)}
-      ${common(form, [DETECT, ...choices(offered)])}${checks(form)}${diskChoice(form, 'Keep this page open until the first one is ready')}`,
-    'Import',
-    importUrl,
-  );
-}
+/** The operations that make `after` of `before`. What the user has not touched is left to others. */
+const changesOf = (before, after) => [
+  ...Object.keys(before)
+    .filter((key) => !(key in after))
+    .map((key) => ({ op: 'remove', path: `/${key}` })),
+  ...Object.keys(after)
+    .filter((key) => after[key] !== before[key])
+    .map((key) => ({ op: 'add', path: `/${key}`, value: after[key] })),
+];
 
 /** Imports into the same image again, so that it keeps its ID, properties and members. */
-export const retryImport = (image) =>
-  attempt(async () => {
-    let format = image.disk_format;
-    const task = await lastTask(image.id);
-    const before = task?.input?.import_req?.method;
-    const form = { address: before?.uri ?? '', format: before?.detect_format ? '' : (image.disk_format ?? ''), disks: 'named', disk: before?.disk ?? '1', checksum: before?.checksum ?? before?.checksum_url ?? '', unpack: !!before?.unpack, decided: before?.unpack !== undefined };
-    const fields = () => html`${task?.message ? html`<p>The last import failed: ${task.message}</p>` : nothing}
-      ${labelled('URL', html`<input name="url" type="url" required .value=${form.address} @input=${(e) => (form.address = e.target.value)} />`, 'If the URL had a password or a signature, enter that again.')}
-      ${labelled('Format', select(form, 'format', [DETECT, ...choices([...new Set([...offered, image.disk_format ?? formatOf({})])])]))}${checks(form)}${form.unpack ? diskField(form) : nothing}`;
-    openForm(`Retry the import of ${nameOf(image)}`, form, fields, 'Import', async () => {
-      if (formatOf(form) !== format) {
-        format = (await patch(image.id, [{ op: 'replace', path: '/disk_format', value: formatOf(form) }])).disk_format;
-      }
-      await call('POST', `/v2/images/${image.id}/import`, { body: { method: methodOf(form) } });
-      say('The import has started');
-      refresh();
-    });
+export async function retryImport({ id }) {
+  let image = await call('GET', `/v2/images/${id}`);
+  const [job, task] = [importOf(image), await lastTask(id)];
+  const asked = task?.input?.import_req?.method ?? {};
+  const method = job?.method ?? asked;
+  const slot = Object.keys(job?.images ?? {}).find((key) => job.images[key].id === id);
+  const form = {
+    ...formOf(image, slot === 'first' ? job : { disk: slot ?? asked.disk }),
+    address: method.uri ?? '',
+    format: method.detect_format ? '' : (image.disk_format ?? ''),
+    checksum: method.checksum ?? method.checksum_url ?? '',
+    unpack: !!method.unpack,
+    decided: method.unpack !== undefined,
+  };
+  let shown = fieldsOf(form);
+  const hint = 'If the URL had a password or a signature, enter that again.';
+  const text = () => html`${task?.message ? html`<p>The last import failed: ${inPageWords(task.message)}</p>` : nothing}
+    ${urlFields(form, [...new Set([...offered, image.disk_format ?? formatOf({})])], hint)}`;
+  openForm(`Retry the import of ${nameOf(image)}`, form, text, 'Import', async (signal) => {
+    const wanted = { method: methodOf(form), ...unpackingOf(form) };
+    const formats = { disk_format: image.disk_format, container_format: image.container_format && 'bare' };
+    const changes = changesOf({ ...shown, ...formats }, fieldsOf(form));
+    if (changes.length) {
+      image = await patch(id, changes, signal);
+      shown = fieldsOf(form);
+    }
+    await correctImport(image, wanted, signal);
+    say('The import has started');
   });
-
-// ---- commands ---------------------------------------------------------------------------------
-
-/** One word for sh, bash and zsh, whatever is in it. */
-export const sh = (word) => `'${word.replaceAll("'", `'\\''`)}'`;
-/** One for PowerShell, where typographic quotes end a text too. */
-export const ps = (word) => `'${word.replace(/['‘’‚‛]/g, '$&$&')}'`;
-
-const CA = 'tessera-ca.pem';
-
-function variables(ca) {
-  const { user, project } = session;
-  return [
-    ['OS_AUTH_URL', session.auth],
-    ['OS_IDENTITY_API_VERSION', '3'],
-    ['OS_REGION_NAME', session.region],
-    ['OS_USER_DOMAIN_NAME', user.domain.name],
-    ['OS_USERNAME', user.name],
-    ...(project ? [['OS_PROJECT_DOMAIN_NAME', project.domain.name], ['OS_PROJECT_NAME', project.name]] : []),
-    ...(ca ? [['OS_CACERT', null]] : []),
-  ];
-}
-
-/** Clients prefer an ID to a name, so what an earlier RC file has left would win. */
-const STALE = [
-  'TOKEN AUTH_TYPE SYSTEM_SCOPE TRUST_ID USER_ID USER_DOMAIN_ID',
-  'PROJECT_ID PROJECT_NAME PROJECT_DOMAIN_ID PROJECT_DOMAIN_NAME',
-  'DOMAIN_ID DOMAIN_NAME DEFAULT_DOMAIN_ID TENANT_ID TENANT_NAME',
-  'APPLICATION_CREDENTIAL_ID APPLICATION_CREDENTIAL_SECRET',
-].map((line) => line.split(' ').map((name) => `OS_${name}`));
-export const UNSET_LINES = STALE.map((names) => `unset ${names.join(' ')}`);
-
-const cli = { ca: null, tool: 'openstack' };
-
-export function loginText(tool = cli.tool) {
-  const all = variables(cli.ca);
-  if (tool === 'PowerShell') {
-    return [...STALE.map((names) => `${names.map((name) => `$env:${name} = `).join('')}$null`), ...all.map(([k, v]) => `$env:${k} = ${v === null ? `"$HOME\\Downloads\\${CA}"` : ps(v)}`), `$env:OS_PASSWORD = [Net.NetworkCredential]::new('', (Read-Host 'Password' -AsSecureString)).Password`];
-  }
-  return [
-    ...UNSET_LINES,
-    ...all.map(([k, v]) => `export ${k}=${v === null ? `"$HOME/Downloads/${CA}"` : sh(v)}`),
-    `printf 'Password: '; IFS= read -rs OS_PASSWORD; export OS_PASSWORD; echo`,
-  ];
-}
-
-const importText = {
-  openstack: ['openstack image create --progress --private \\', '  --disk-format qcow2 --file ', 'image.qcow2', ' ', 'my-image'],
-  tessera: ['tessera image upload ', '', 'image.qcow2', ' --name ', 'my-image'],
-  PowerShell: ['openstack image create --progress --private `', '  --disk-format qcow2 --file ', 'image.qcow2', ' ', 'my-image'],
-};
-
-function save(name, data) {
-  const link = document.createElement('a');
-  link.href = URL.createObjectURL(new Blob([data]));
-  link.download = name;
-  link.click();
-  setTimeout(() => URL.revokeObjectURL(link.href), 10000);
-}
-
-/** @param {boolean} adds whether the user may add images, not only see them */
-export function openCli(adds = true) {
-  // Where the certificate is the operator's own, clients trust it without our help.
-  call('GET', '/ui/ca.pem', { token: null, quiet: true }).then((text) => ((cli.ca = text), update()), () => {});
-  open(
-    (close) => {
-      const login = loginText();
-      const [first, second, file, between, name] = importText[cli.tool];
-      const lines = first + (second ? '\n' : '') + second;
-      return html`<header>
-          <h1>${adds ? 'Import with CLI' : 'Log in with CLI'}</h1><span class="sp"></span>
-          <div class="seg" role="group" aria-label="Command">${Object.keys(importText).map((t) => html`<button aria-pressed=${cli.tool === t} @click=${() => ((cli.tool = t), update())}>${t}</button>`)}</div>
-        </header>
-        <div class="in">
-          <div class="lab">Log in as ${session.user.name}${session.project ? ` to ${session.project.name}` : ''}<span class="sp"></span>${copyButton(() => `${login.join('\n')}\n`, 'login')}</div>
-          <pre id="cli-login">${login.slice(0, -1).join('\n')}
-<mark>${login.at(-1)}</mark></pre>
-          ${adds
-            ? html`<div class="lab">Import the image<span class="sp"></span>${copyButton(`${lines}${file}${between}${name}\n`, 'import')}</div>
-                <pre id="cli-import">${lines}<em>${file}</em>${between}<em>${name}</em></pre>`
-            : nothing}
-        </div>
-        <footer>
-          <button class="btn" @click=${() => save('openrc', `${loginText('openstack').join('\n')}\n`)}>Download openrc</button>
-          ${cli.ca ? html`<button class="btn" @click=${() => save(CA, cli.ca)}>Download ${CA}</button>` : nothing}
-          <span class="sp"></span><button class="btn pri" @click=${close}>Done</button>
-        </footer>`;
-    },
-    { wide: true },
-  );
 }

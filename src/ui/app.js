@@ -1,10 +1,19 @@
-// The frame of the page: login, head, and which screen is shown. A screen is a module with view(rest), and
-// start() and stop() for its refreshing; those that are not shown first are loaded when they are asked for.
-import { cutOff, directory, ended, enter, every, findHosts, goToProject, health, isAdmin, logIn, logInWith, logOut, lost, myProjects, onChange, pause, readDirectory, refreshHealth, session, stale, trouble } from './api.js';
-import { arrived } from './list.js';
-import { attempt, closeDialogs, count, decoded, html, mount, nothing, open, problem, span, update } from './ui.js';
+// The frame of the page: its head, and which screen is shown. A screen is a module with view(rest), and start() and
+// stop() for its refreshing.
+import { cutOff, findHosts, lost, stale } from './api.js';
+import { attempt, closeDialogs } from './dialog.js';
+import { directory, myProjects, readDirectory } from './directory.js';
 import { key, start, stop, view } from './images.js';
-import { jobs, reloadPage } from './upload.js';
+import { arrived } from './list.js';
+import { enter, logOut, revokeEnding } from './login.js';
+import { askAgain, loginCard, logoutNotice } from './loginform.js';
+import { followAddress, linkTo, onPlace, place, replacePlace } from './place.js';
+import { ended, isAdmin, onChange, onForget, session } from './session.js';
+import { health, refreshHealth, trouble } from './status.js';
+import { html, mount, note, nothing, notifications, problem, smallButton, update } from './ui.js';
+import { jobs, reloadPage, reviewJobs } from './upload.js';
+import { cap, count, span } from './words.js';
+import { every, optional, pause } from './work.js';
 
 const screens = {
   images: { title: 'Images', module: { view, start, stop, key } },
@@ -15,7 +24,22 @@ const screens = {
   settings: { title: 'Settings', load: () => import('./settings.js'), hidden: () => !isAdmin() },
 };
 let shown = { name: '', module: null, error: null };
-let rest = ''; // what follows the screen's name: the id of an image
+
+/** The page's own host may die, and no other one may send scripts. So all are loaded early, whoever logs in. */
+const loadAll = () =>
+  [
+    ...Object.values(screens).map((screen) => screen.load?.()),
+    import('./add.js'),
+    import('./cli.js'),
+    import('./copy.js'),
+    import('./credentials.js'),
+    import('./deletion.js'),
+    import('./editor.js'),
+    import('./export.js'),
+    import('./image.js'),
+    import('./share.js'),
+    import('./storage.js'),
+  ].forEach((loading) => optional(loading));
 
 // ---- colours ----------------------------------------------------------------------------------
 
@@ -26,82 +50,9 @@ function colours(theme) {
 }
 document.documentElement.dataset.theme = localStorage.getItem('tessera.theme') ?? 'auto';
 
-// ---- login ------------------------------------------------------------------------------------
-
-const form = { busy: false, error: null, choice: null, way: 'password' };
-
-const wrong = { password: 'user name, the password or the domain is wrong', token: 'token is wrong, or it has ended', credential: 'ID or the secret is wrong' };
-
-async function tried(run) {
-  Object.assign(form, { busy: true, error: null });
-  update();
-  try {
-    form.choice = await run();
-  } catch (error) {
-    form.error = error.status === 401 ? Object.assign(error, { message: `The ${wrong[form.way]}.`, help: '' }) : error;
-  }
-  form.busy = false;
-  update();
-}
-
-function submit(event) {
-  event.preventDefault();
-  const { user, password, domain, token, id, secret } = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(event.target)));
-  tried(() => (form.way === 'password' ? logIn({ user, password, domain, project: session?.project?.id }) : logInWith({ token: token?.trim(), id: id?.trim(), secret })));
-}
-
-const field = (label, name, more = {}) => html`<label class="fld"
-  ><span>${label}</span><input name=${name} type=${more.type ?? 'text'} .value=${more.value ?? ''} autocomplete=${more.auto ?? 'off'} ?autofocus=${more.first} ?required=${more.need}
-/></label>`;
-
-const ways = { password: 'Password', token: 'Token', credential: 'Application credential' };
-const fields = {
-  password: () => html`${field('User', 'user', { auto: 'username', first: !session, need: true, value: session?.user.name })}
-    ${field('Password', 'password', { type: 'password', auto: 'current-password', first: session, need: true })}
-    <details><summary>Domain</summary>${field('Domain', 'domain', { value: session?.user.domain.name ?? 'Default' })}</details>`,
-  token: () => field('Token', 'token', { type: 'password', first: true, need: true }),
-  credential: () => html`${field('ID', 'id', { first: true, need: true })}${field('Secret', 'secret', { type: 'password', need: true })}`,
-};
-
-function anotherWay(way, element) {
-  Object.assign(form, { way, error: null });
-  update();
-  setTimeout(() => element.querySelector('input').focus());
-}
-
-const loginForm = () =>
-  form.choice
-    ? html`<h1>Choose a project</h1>
-        <div class="do">
-          ${form.choice.projects.map(
-            (p, i) => html`<button class=${`btn ${i ? '' : 'pri'}`} ?autofocus=${!i} @click=${() => tried(() => enter(p.id, form.choice.token))}>${p.name}</button>`,
-          )}
-        </div>`
-    : html`<form @submit=${submit}>
-        ${session ? nothing : html`<h1>Log in</h1>`}
-        ${problem(form.error)} ${fields[form.way]()}
-        <button class="btn pri" ?disabled=${form.busy}>${form.busy ? 'Logging in' : 'Log in'}</button>
-        <p>
-          ${Object.entries(ways)
-            .filter(([way]) => way !== form.way)
-            .map(([way, text]) => html`<button type="button" class="link" @click=${(e) => anotherWay(way, e.target.form)}>${`Use a ${text.toLowerCase()}`.replace('a app', 'an app')}</button><br />`)}
-        </p>
-      </form>`;
-
-const mark = html`<span aria-hidden="true"><i></i><i></i><i></i></span>Tessera`;
-const loginPage = () => html`<header class="bar"><span class="mark">${mark}</span></header><main class="card login">${loginForm()}</main>`;
-
-let asking = null; // closes the question
-let askedFor = ''; // the token that ended, or is about to
-function askAgain() {
-  askedFor = session.token;
-  asking = open(
-    (close) => html`<header><h1>${ended ? 'Your login ended' : 'Log in again'}</h1></header>
-      <div class="in"><p>Nothing is lost: what you see and what you typed stays, and uploads ${ended ? 'wait' : 'go on'}.</p>${loginForm()}</div>
-      <footer>${ended ? html`<button type="button" class="btn" @click=${logOut}>Log out</button>` : html`<button type="button" class="btn" @click=${close}>Later</button>`}</footer>`,
-    { fixed: ended, closed: () => ((asking = null), ended && askAgain()) },
-  );
-}
+const themeChoice = (theme) =>
+  html`<label><input type="radio" name="theme" .checked=${document.documentElement.dataset.theme === theme}
+    @change=${() => colours(theme)} />${cap(theme)}</label>`;
 
 // ---- health in the head -----------------------------------------------------------------------
 
@@ -109,156 +60,169 @@ function askAgain() {
 function judge() {
   const s = health.status;
   const down = s?.hosts.filter((h) => h.state !== 'up').length;
-  if (health.error) {
+  if (health.error && lost) {
     return ['er', cutOff() ? 'Not connected' : 'No host answers'];
-  }
-  if (!health.at) {
-    return ['no', 'Asking'];
   }
   if (trouble()) {
     return [trouble().answer === 'no' || s?.health === 'ERROR' ? 'er' : 'wa', trouble().label];
   }
+  if (health.error || !health.at) {
+    return ['no', health.error ? 'Not known' : 'Asking'];
+  }
   if (down) {
     return ['wa', `${count(down, 'host')} down`];
   }
-  return !s || s.health === 'OK' ? ['', 'Healthy'] : [s.health === 'ERROR' ? 'er' : 'wa', count(s.warnings.length, 'warning')];
+  if (!s || s.health === 'OK') {
+    return ['', 'Healthy'];
+  }
+  return [s.health === 'ERROR' ? 'er' : 'wa', count(s.warnings.length, 'warning')];
 }
 
-// ---- the frame --------------------------------------------------------------------------------
+// ---- the user's menu --------------------------------------------------------------------------
 
-let projects = [];
-async function listProjects(event) {
-  if (event.target.open && session) { // the event comes late, perhaps after a logout
-    readDirectory().catch(() => {});
-    projects = await myProjects().catch(() => []);
+let ownProjects = [];
+onForget(() => (ownProjects = []));
+
+async function readOwnProjects(event) {
+  // The event comes late, perhaps after a logout.
+  if (event.target.open && session) {
+    optional(readDirectory());
+    ownProjects = await optional(myProjects(), []);
     update();
   }
 }
 
-const fromMenu = (run) => (event) => {
-  const box = event.target.closest('details');
+function closeMenu(box) {
   box.open = false;
   box.querySelector('summary').focus();
-  run();
-};
-const ownPassword = fromMenu(() => import('./users.js').then((m) => m.changePassword()));
-const ownCredentials = fromMenu(() => import('./credentials.js').then((m) => m.credentials()));
+}
 
-const userMenu = () => html`<details
-  class="menu who"
-  @toggle=${listProjects}
-  @focusout=${(e) => e.currentTarget.contains(e.relatedTarget) || !e.relatedTarget || (e.currentTarget.open = false)}
-  @keydown=${(e) => e.key === 'Escape' && ((e.currentTarget.open = false), e.currentTarget.querySelector('summary').focus())}
->
-  <summary>${session.project ? html`${session.project.domain.name} / <b>${session.project.name}</b> · ` : nothing}${session.user.name}</summary>
-  <div class="pop">
-    ${projects.length > 1 ? html`<p>Go to project</p>` : nothing}
-    ${projects.filter((p) => p.id !== session.project?.id).map((p) => html`<button @click=${fromMenu(() => attempt(() => goToProject(p.id)))}>${p.name}</button>`)}
-    ${projects.length > 1 ? html`<hr />` : nothing}
-    <div class="th" role="radiogroup" aria-label="Colours">
-      ${['auto', 'light', 'dark'].map(
-        (t) => html`<label><input type="radio" name="theme" .checked=${document.documentElement.dataset.theme === t} @change=${() => colours(t)} />${t[0].toUpperCase() + t.slice(1)}</label>`,
-      )}
+const menuEntry = (text, run) =>
+  html`<button @click=${(event) => (closeMenu(event.target.closest('details')), attempt(run))}>${text}</button>`;
+
+function userMenu() {
+  const { project, user } = session;
+  const others = ownProjects.filter((p) => p.id !== project?.id);
+  const entries = others.map((p) => menuEntry(p.label, () => enter(p.id, session.token)));
+  const left = ({ currentTarget: box, relatedTarget: to }) => to && !box.contains(to) && (box.open = false);
+  const password = async () => (await import('./users.js')).changePassword();
+  const credentials = async () => (await import('./credentials.js')).credentials();
+  return html`<details class="menu who" @toggle=${readOwnProjects} @focusout=${left}
+    @keydown=${(event) => event.key === 'Escape' && closeMenu(event.currentTarget)}>
+    <summary>${project ? html`${project.domain.name} / <b>${project.name}</b> · ` : nothing}${user.name}</summary>
+    <div class="pop">
+      ${others.length ? html`<p>Go to project</p>${entries}<hr />` : nothing}
+      <div class="th" role="radiogroup" aria-label="Colours">${['auto', 'light', 'dark'].map(themeChoice)}</div>
+      <hr />
+      ${directory.embedded ? menuEntry('Change password…', password) : nothing}
+      ${directory.embedded === null ? nothing : menuEntry('Application credentials…', credentials)}
+      <button @click=${logOut}>Log out</button>
     </div>
-    <hr />
-    ${directory.embedded ? html`<button @click=${ownPassword}>Change password…</button>` : nothing}
-    ${directory.embedded === null ? nothing : html`<button @click=${ownCredentials}>Application credentials…</button>`}
-    <button @click=${logOut}>Log out</button>
-  </div>
-</details>`;
+  </details>`;
+}
 
-const minutesLeft = () => Math.ceil((session.expires - Date.now()) / 60000);
+// ---- the frame --------------------------------------------------------------------------------
 
 function lostNotice() {
   if (cutOff()) {
-    return html`<div class="note er" role="alert"><p><b>${cutOff().title}</b> ${cutOff().text} ${jobs.some((j) => j.file && j.image) ? 'Then choose the file again, and the upload continues.' : nothing}</p>
-      <button class="btn sm" @click=${reloadPage}>Reload</button></div>`;
+    const then = jobs.some((j) => j.file && j.image) ? 'Then choose the file again, and the upload continues.' : '';
+    return html`<div class="note er" role="alert"><p><b>${cutOff().title}</b> ${cutOff().text} ${then}</p>
+      ${smallButton('Reload', reloadPage)}</div>`;
   }
-  return shown.name === 'health' ? nothing : html`<div class="note er" role="alert"><p>No host has answered for ${span((Date.now() - lost) / 1000)}. What you see is as old as that; the page goes on by itself.</p></div>`;
+  const silent = `No host has answered for ${span((Date.now() - lost) / 1000)}.`;
+  const text = `${silent} What you see is as old as that; the page goes on by itself.`;
+  return shown.name === 'health' ? nothing : html`<div class="note er" role="alert"><p>${text}</p></div>`;
 }
 
 function notices() {
-  const left = minutesLeft();
-  return html`${lost ? lostNotice() : nothing}
-  ${!lost && stale ? html`<div class="note"><p>Seen ${span(stale)} ago: changes are not possible now, because the hosts have no quorum.</p></div>` : nothing}
-  ${!ended && !stale && left <= 5 ? html`<div class="note"><p>Your login ends in ${count(Math.max(left, 1), 'minute')}.</p><button class="btn sm" @click=${askAgain}>Log in again</button></div>` : nothing}`;
+  const minutes = Math.max(1, Math.ceil((session.expires - Date.now()) / 60000));
+  const endsSoon = !ended && !stale && minutes <= 5;
+  return [
+    lost && lostNotice(),
+    !lost && stale && note(`Seen ${span(stale)} ago: changes are not possible now, because the hosts have no quorum.`),
+    endsSoon && note(`Your login ends in ${count(minutes, 'minute')}.`, '', smallButton('Log in again', askAgain)),
+    session.demoted && note('You no longer have the role admin, so the page shows only what your other roles allow.'),
+    logoutNotice(),
+    notifications(),
+  ].map((notice) => notice || nothing);
 }
+
+const mark = html`<span aria-hidden="true"><i></i><i></i><i></i></span>Tessera`;
+
+const screenLink = ([name, { title, hidden }]) =>
+  hidden?.()
+    ? nothing
+    : html`<a href=${linkTo(name)} aria-current=${shown.name === name ? 'page' : nothing}>${title}</a>`;
 
 function page() {
   if (!session) {
-    return loginPage();
+    return html`<header class="bar"><span class="mark">${mark}</span></header>${loginCard()}`;
   }
   const [colour, word] = judge();
   return html`<header class="bar">
       <a class="mark" href="#/images" aria-label="Tessera">${mark}</a>
-      <nav aria-label="Main">
-        ${Object.entries(screens).filter(([, s]) => !s.hidden?.()).map(([name, s]) => html`<a href=${`#/${name}`} aria-current=${shown.name === name ? 'page' : nothing}>${s.title}</a>`)}
-      </nav>
+      <nav aria-label="Main">${Object.entries(screens).map(screenLink)}</nav>
       <span class="sp"></span>
       <a class=${`pill ${colour}`} href="#/health"><i></i><span aria-live="polite">${word}</span></a>
       ${userMenu()}
     </header>
-    <main>${notices()}${problem(shown.error, route)}${shown.module?.view(rest) ?? nothing}</main>`;
+    <main>${notices()}${problem(shown.error, route)}${shown.module?.view(place.rest) ?? nothing}</main>`;
+}
+
+function leaveScreen() {
+  shown.module?.stop();
+  shown = { name: '', module: null, error: null };
 }
 
 async function route() {
-  const [name, ...more] = location.hash.replace(/^#\/?/, '').split('/');
-  rest = decoded(more.join('/'));
-  const next = Object.hasOwn(screens, name) && !screens[name].hidden?.() ? name : 'images';
-  if (!session) {
-    shown.module?.stop();
-    shown = { name: '', module: null, error: null };
-  } else if (shown.name !== next || shown.error) {
-    shown.module?.stop();
-    shown = { name: next, module: null, error: null };
-    document.title = `${screens[next].title} · Tessera`;
+  const name = place.screen;
+  if (session && (!Object.hasOwn(screens, name) || screens[name].hidden?.())) {
+    replacePlace('#/images');
+  } else if (session && (shown.name !== name || shown.error)) {
+    leaveScreen();
+    const mine = Object.assign(shown, { name });
+    document.title = `${screens[name].title} · Tessera`;
     try {
-      const module = screens[next].module ?? (await screens[next].load());
-      if (shown.name === next) {
-        shown.module = module;
-        module.start();
+      mine.module = screens[name].module ?? (await screens[name].load());
+      if (shown === mine) {
+        mine.module.start();
       }
     } catch (error) {
-      shown.error = error;
+      mine.error = error;
     }
   }
   update();
 }
 
-let watching = null;
-onChange(() => {
-  if (ended && !asking) {
-    form.choice = form.error = null;
-    askAgain();
-  } else if (asking && session?.token !== askedFor) {
-    asking();
+/** What goes on behind all screens while somebody is logged in: the functions that end it. */
+let watching = [];
+
+function watch() {
+  if (session && !watching.length) {
+    watching = [every(5000, refreshHealth), every(5000, findHosts), every(10000, reviewJobs)];
   }
-  if (session && !watching) {
-    form.choice = form.error = null;
-    watching = every(5000, refreshHealth);
-  } else if (!session) {
-    closeDialogs();
-    form.choice = watching ? null : form.choice; // its token does not outlive a logout
-    watching?.();
-    watching = null;
-  }
-  route();
+}
+
+onForget(() => {
+  leaveScreen();
+  watching.splice(0).forEach((end) => end());
 });
+onChange(() => {
+  route();
+  watch();
+});
+onPlace(route);
 
 document.addEventListener('keydown', (event) => {
-  if (event.ctrlKey || event.metaKey || event.altKey || /** @type {Element} */ (event.target).matches('input, select, textarea') || document.querySelector('dialog[open]')) {
-    return;
+  const typing = event.target.matches('input, select, textarea') || document.querySelector('dialog[open]');
+  if (!event.ctrlKey && !event.metaKey && !event.altKey && !typing) {
+    shown.module?.key?.(event);
   }
-  shown.module?.key?.(event);
 });
 addEventListener('hashchange', () => {
   closeDialogs();
-  route();
+  followAddress();
 });
-
-/** What is not shown first is loaded a little later, as the host that this page comes from may die. */
-const loadOthers = () => Promise.allSettled([import('./add.js'), import('./image.js'), import('./health.js'), import('./projects.js'), import('./export.js'), import('./activity.js'), import('./credentials.js'), isAdmin() && import('./settings.js')]);
-setTimeout(loadOthers, 1500);
 
 const NEAR = 30; // ms in which a near host has sent the images: to draw the page without them first would take longer
 
@@ -266,19 +230,17 @@ function begin() {
   const app = document.getElementById('app');
   app.replaceChildren(); // the head, which index.html shows until here
   mount(app, page);
+  // After the first frame, which needs the processor more. A tab in the background draws none.
+  const drawn = new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
+  Promise.race([drawn, pause(1000)]).then(() => {
+    watch();
+    loadAll();
+    revokeEnding();
+  });
 }
 route(); // asks for the images
 if (session && shown.module) {
   Promise.race([arrived, pause(NEAR)]).then(begin);
 } else {
   begin();
-}
-if (session) {
-  // After the first frame, which needs the processor more.
-  requestAnimationFrame(() =>
-    setTimeout(() => {
-      watching ??= every(5000, refreshHealth);
-      findHosts();
-    }),
-  );
 }

@@ -1,9 +1,13 @@
 // The caches on hypervisors. There can be thousands, so those in trouble come first, and the table begins short.
-import { call, isAdmin } from './api.js';
-import { bytes, cap, count, html, nothing, of, problem, span, update } from './ui.js';
+import { call } from './api.js';
+import { isAdmin } from './session.js';
+import { html, nothing, problem, update } from './ui.js';
+import { bytes, cap, count, of, span } from './words.js';
 
 const now = { caches: [], error: null, rows: 20 };
 const troubled = (c) => Number(c.state !== 'removed' && c.troubles.length > 0);
+
+export const cachesDown = () => now.caches.filter((c) => c.state === 'down').length;
 
 export async function readCaches() {
   try {

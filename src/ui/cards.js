@@ -1,8 +1,10 @@
 // What to do: a card for each warning, with what helps as a button, or as a command to copy.
-import { takesChanges } from './api.js';
 import { rebalance } from './care.js';
-import { endMaintenance, joinToken, removeHost, runsSeparately, takeOver, witnessToken } from './hosts.js';
-import { cap, copyButton, html, moment, nothing, span, withCode } from './ui.js';
+import { joinToken, removeHost, runsSeparately, takeOver, witnessToken } from './hosts.js';
+import { takesChanges } from './status.js';
+import { drain, endMaintenance } from './stopping.js';
+import { copyButton, html, nothing, withCode } from './ui.js';
+import { cap, moment } from './words.js';
 
 export const start = 'systemctl start tesserad';
 const doctor = 'tessera doctor';
@@ -39,8 +41,19 @@ const buttons = {
   DISK_NEARFULL: () => ['Rebalance…', rebalance],
 };
 
+/** Whoever stops a host after its drain does not want it started. */
+const isRetired = (w, host) => w.code === 'HOST_DOWN' && host?.drain && !w.reason;
+
+/** A host may be marked as down long after its crash, as at a takeover. */
+function silenceOf(host, s) {
+  if (host.last_answer) {
+    return `It last answered ${s.answered_by} at ${moment(host.last_answer)}.`;
+  }
+  return host.state === 'down' ? `It was marked as down at ${moment(host.state_since)}.` : 'It does not answer at the moment.';
+}
+
 /** The title and the command of a card to which the usual ones do not apply. */
-function specialCase(w, split) {
+function specialCase(w, s, host, split) {
   if (split) {
     return ['End the split with %s', doctor]; // it needs no start, and cannot be removed
   }
@@ -50,28 +63,32 @@ function specialCase(w, split) {
   if (/_DOWN$/.test(w.code) && w.reason) { // it runs
     return { damaged: ['Let %s rebuild itself', ''], rejoining: ['Let %s rejoin', ''] }[w.reason] ?? ['Find out why %s is not heard', doctor];
   }
+  if (w.code === 'NEW_GENERATION' && !w.host && s.generation?.cause === 'recovery') {
+    return ['Start the hosts that were left behind', start]; // only after a restore must they join again
+  }
+  if (isRetired(w, host)) {
+    return ['Remove %s, which was drained', '', (name) => [`Retire ${name}…`, () => drain(name)]];
+  }
   return null;
 }
 
 /** `alike`: further warnings that need the same remedy. */
 export function card(w, s, alike = []) {
-  const host = s.hosts.find((h) => h.name === w.host); // hosts of older versions name none
+  const host = s.hosts.find((h) => h.name === w.host);
   const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s);
   const [, usualTitle = 'Look into this warning', command = doctor] = table.find((row) => row[0] === w.code) ?? []; // a code of a later version
-  const [title, line, button] = specialCase(w, split) || [usualTitle, commandFor(w) ?? command, buttons[w.code]];
+  const [title, line, button] = specialCase(w, s, host, split) || [usualTitle, commandFor(w) ?? command, buttons[w.code]];
   const away = !split && /_DOWN$/.test(w.code) && host;
-  const text = !away
-    ? `${cap(w.text)}.`
-    : host.state === 'down'
-      ? `It has not reported since ${moment(host.state_since)}, for ${span((Date.now() - Date.parse(host.state_since)) / 1000)}.`
-      : 'It does not answer at the moment.';
+  const text = away ? silenceOf(host, s) : `${cap(w.text)}.`;
+  const retiring = 'Remove it if its drain was complete and it stays away for good. Otherwise it has to run again.';
+  const remedy = isRetired(w, host) ? retiring : (w.remedy ?? 'Look at the log of the host.');
   const after = away && s.warnings.find((x) => x.code === 'QUORUM_AT_RISK');
   const takeover = w.code === 'NO_QUORUM' && w.reason === 'in_step' && ['Take over…', () => takeOver(s)];
   const [word, run] = takeover || (takesChanges() && (host || !button?.length) && button?.(w.host)) || []; // some buttons need the host
   return html`<article class=${`card iss ${w.severity === 'error' ? 'er' : host?.state === 'up' ? 'lo' : ''}`}>
     <span class="code">${w.code}</span>
     <h3>${title.split('%s').join(w.host ?? 'the host')}</h3>
-    <p>${takeover ? withCode(text) : text} ${withCode(w.remedy ?? 'Look at the log of the host.')}</p>
+    <p>${takeover ? withCode(text) : text} ${withCode(remedy)}</p>
     ${after ? html`<p class="mut">Until then, ${after.text}.</p>` : nothing}
     ${alike.length ? html`<ul class="preview" tabindex="0" aria-label="More of the same">${alike.map((other) => html`<li>${cap(other.text)}.</li>`)}</ul>` : nothing}
     <div class="do">
@@ -84,9 +101,18 @@ export function card(w, s, alike = []) {
 /** What merely follows from a host that is down stands on its card. */
 const follows = (w, s) => w.code === 'QUORUM_AT_RISK' && s.warnings.some((x) => /_DOWN$/.test(x.code));
 
-/** The hosts have put the causes first. Lost images share one card, because dozens of them would push the hosts out of sight. */
-export function cards(s) {
-  const [lost, ...alsoLost] = s.warnings.filter((w) => w.code === 'DATA_LOST');
-  const shown = s.warnings.filter((w) => !follows(w, s) && !alsoLost.includes(w));
-  return shown.length ? shown.map((w) => card(w, s, w === lost ? alsoLost : [])) : html`<p class="mut">Nothing to do.</p>`;
+/** Each of these codes has one card. Dozens of lost images would push the hosts out of sight, and Keystone is one. */
+const SHARE_A_CARD = ['DATA_LOST', 'KEYSTONE_UNREACHABLE', 'KEYSTONE_OVERLOADED'];
+
+/** The warnings of each card. The hosts have put the causes first. */
+export function byCard(s) {
+  const groups = new Map();
+  for (const w of s.warnings.filter((one) => !follows(one, s))) {
+    const key = SHARE_A_CARD.includes(w.code) ? w.code : w;
+    groups.set(key, [...(groups.get(key) ?? []), w]);
+  }
+  return [...groups.values()];
 }
+
+export const cards = (s) =>
+  s.warnings.length ? byCard(s).map(([w, ...alike]) => card(w, s, alike)) : html`<p class="mut">Nothing to do.</p>`;

@@ -1,6 +1,9 @@
 // The certificates of the cluster's authority and of its hosts, and when they expire.
-import { call, takesChanges } from './api.js';
-import { ask, bones, cap, command, count, day, html, nothing, problem, say, update } from './ui.js';
+import { call } from './api.js';
+import { ask } from './dialog.js';
+import { takesChanges } from './status.js';
+import { bones, command, html, nothing, problem, say, update } from './ui.js';
+import { cap, count, day } from './words.js';
 
 const now = { all: null, error: null };
 

@@ -1,6 +1,8 @@
 // Small charts of the cluster's traffic and space over the last day.
-import { askAll, isAdmin } from './api.js';
-import { bytes, count, html, moment, nothing, of, span, update } from './ui.js';
+import { askAll } from './api.js';
+import { isAdmin } from './session.js';
+import { html, nothing, update } from './ui.js';
+import { bytes, count, moment, of, span } from './words.js';
 
 const HOUR = 3600;
 let samples = [];
@@ -30,7 +32,7 @@ function traffic(title, key) {
   return chart(title, bytes(samples.reduce((sum, s) => sum + s[key], 0)), `Peak ${bytes(peak)}/s`, (s) => rate(s) / (peak || 1));
 }
 
-/** What images can use, so two disks that mirror each other count once. Older hosts do not say it. */
+/** What images can use, so two disks that mirror each other count once. */
 function space() {
   const last = samples.at(-1).capacity;
   if (!last) {

@@ -1,8 +1,12 @@
 // Application credentials, with which programs log in without a user's password.
-import { IDENTITY, call, directory, frozen, projectName, session } from './api.js';
-import { UNSET_LINES, sh } from './add.js';
-import { ask, command, copyButton, day, fail, html, labelled, nothing, open, options, problem, update } from './ui.js';
-import { change } from './users.js';
+import { IDENTITY, call, changeIdentity, frozen } from './api.js';
+import { ask, fail, open } from './dialog.js';
+import { directory, projectName } from './directory.js';
+import { ifTaken } from './failure.js';
+import { session } from './session.js';
+import { UNSET_LINES, sh } from './shell.js';
+import { command, copyButton, html, labelled, nothing, options, problem, update } from './ui.js';
+import { day } from './words.js';
 
 const DAY = 86400000;
 const LIVES = [['30', '30 days'], ['90', '90 days'], ['365', '1 year'], ['', 'No limit']];
@@ -49,7 +53,7 @@ export function credentials(user = session.user) {
     Object.assign(form, { busy: true, error: null });
     update();
     try {
-      form.made = (await change('POST', path, { application_credential: wanted })).application_credential;
+      form.made = (await changeIdentity('POST', path, { application_credential: wanted }, form.signal).catch(ifTaken('credential', wanted.name))).application_credential;
       element.elements.name.value = '';
     } catch (error) {
       fail(form, error);
@@ -64,8 +68,8 @@ export function credentials(user = session.user) {
       text: html`<p>Programs that use this credential can no longer log in, and their logins end.</p>`,
       yes: 'Delete',
       bad: true,
-      run: async () => {
-        await change('DELETE', `${path}/${c.id}`);
+      run: async (values, signal) => {
+        await changeIdentity('DELETE', `${path}/${c.id}`, undefined, signal);
         form.made = form.made?.id === c.id ? null : form.made;
         await read();
       },

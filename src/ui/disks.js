@@ -1,5 +1,6 @@
 // The disks of all hosts. They are changed only on their own host, so this page has commands to copy and no buttons.
-import { cap, copyButton, html, nothing, of } from './ui.js';
+import { copyButton, html, nothing } from './ui.js';
+import { cap, of } from './words.js';
 
 const states = {
   ok: ['ok', 'In use'],

@@ -1,16 +1,13 @@
 // The editor of an image's name, tags, minimums and properties.
 //
 // The dialog may stay open for hours, while a pipeline changes the image. So it sends only what the user has changed.
-import { Failure, call, patch } from './api.js';
-import { breakable, fail, html, labelled, open, problem, update } from './ui.js';
-import { nameOf } from './list.js';
+import { call, patch } from './api.js';
+import { open, workIn } from './dialog.js';
+import { Failure } from './failure.js';
+import { asText, isReserved, propertiesOf } from './fields.js';
+import { nameOf, reread } from './list.js';
 import { novaWarnings } from './nova.js';
-
-const OWN = new Set(
-  'id name status visibility protected os_hidden checksum os_hash_algo os_hash_value owner size virtual_size container_format disk_format created_at updated_at tags min_disk min_ram self file schema stores locations direct_url tessera_disks tessera_import_notes'.split(' '),
-);
-export const propertiesOf = (image) => Object.entries(image).filter(([key]) => !OWN.has(key) && !key.startsWith('os_glance_'));
-export const asText = (value) => (typeof value === 'string' ? value : JSON.stringify(value));
+import { breakable, html, labelled, problem, say, update } from './ui.js';
 
 // ---- texts of several lines -------------------------------------------------------------------
 
@@ -64,32 +61,43 @@ function fieldChanges(image, present, form) {
 }
 
 /** A patch can remove a tag only by its place, which others may shift. But browsers take the tags . and .. in a URL for folders. */
-async function removeTag(id, tag) {
+async function removeTag(id, tag, signal) {
   if (!['.', '..'].includes(tag)) {
-    await call('DELETE', `/v2/images/${id}/tags/${encodeURIComponent(tag)}`).catch((error) => error.status !== 404 && Promise.reject(error));
+    await call('DELETE', `/v2/images/${id}/tags/${encodeURIComponent(tag)}`, { signal }).catch(async (error) => {
+      // The tag may be gone already, which is as wanted. If it is the image that is gone, this throws.
+      await (error.status === 404 ? call('GET', `/v2/images/${id}`) : Promise.reject(error));
+    });
     return;
   }
   const place = (await call('GET', `/v2/images/${id}`)).tags.indexOf(tag);
   if (place >= 0) {
-    await patch(id, [{ op: 'remove', path: `/tags/${place}` }]);
+    await patch(id, [{ op: 'remove', path: `/tags/${place}` }], signal);
   }
 }
 
 /** Returns whether it has sent anything. After a failure it can be called again. */
-async function save(image, form) {
+async function save(image, form, signal) {
   const keys = form.rows.map(({ key }) => key);
   const twice = keys.find((key, n) => key && keys.indexOf(key) < n);
   if (twice) {
     throw new Failure(`Two properties are called ${twice}.`, { help: 'Change or remove one of them.' });
   }
+  const reserved = keys.find(isReserved);
+  if (reserved) {
+    const help = 'Give the property another name. The image’s menu changes its owner and its visibility.';
+    throw new Failure(`“${reserved}” is a field of every image, so no property can have that name.`, { help });
+  }
+  if (form.name !== (image.name ?? '') && form.name && !form.name.trim()) {
+    throw new Failure('The name has only spaces.');
+  }
   const present = await call('GET', `/v2/images/${image.id}`);
   const { added, removed } = tagChanges(image.tags, form.tags);
   const operations = [...fieldChanges(image, present, form), ...added.map((value) => ({ op: 'add', path: '/tags/-', value }))];
-  const send = () => patch(image.id, operations);
+  const send = () => patch(image.id, operations, signal);
   // The patch goes first, so that a refusal changes nothing. But at the limit of tags, a new one needs the place of an old one.
   const lacksRoom = operations.length && (await send().then(() => false, (error) => (error.status === 413 && added.length && removed.length) || Promise.reject(error)));
   for (const tag of removed) {
-    await removeTag(image.id, tag);
+    await removeTag(image.id, tag, signal);
   }
   if (lacksRoom) {
     await send();
@@ -115,21 +123,16 @@ function nameField(original, form) {
   return original.match(LINE_BREAK) ? textField('Name', form.name, setName) : html`<input pattern=".{0,255}" title="Up to 255 characters" .value=${form.name} @input=${setName} />`;
 }
 
-/** Calls saved() after it has changed the image. */
-export function edit(image, saved) {
+export function edit(image) {
   const form = { name: image.name ?? '', min_disk: image.min_disk, min_ram: image.min_ram, tags: image.tags.join(', '), rows: propertiesOf(image).map(([key, value]) => rowOf(key, asText(value))), error: null };
   const warnings = novaWarnings();
   const minimum = (label, key) => labelled(label, html`<input type="number" min="0" max="2147483647" placeholder="None" .value=${form[key] || ''} @input=${(e) => (form[key] = e.target.value)} />`);
   open((close) => {
     const submit = async (event) => {
       event.preventDefault();
-      try {
-        if (await save(image, form)) {
-          saved();
-        }
+      const work = async (signal) => (await save(image, form, signal).finally(() => reread([image.id]))) && say('Saved');
+      if (!form.busy && (await workIn(form, work))) {
         close();
-      } catch (error) {
-        fail(form, error);
       }
     };
     return html`<form @submit=${submit}><header><h1>Edit ${breakable(nameOf(image))}</h1></header>

@@ -1,17 +1,18 @@
 // What happened: who changed what, and what the cluster did. The page Health shows the newest events, and
 // the page Activity all of them, with filters.
-import { call, isAdmin } from './api.js';
-import { count, html, moment, nothing, options, problem, update } from './ui.js';
+import { call } from './api.js';
+import { navigate, place } from './place.js';
+import { isAdmin } from './session.js';
+import { html, nothing, options, problem, update } from './ui.js';
+import { count, hasWord, moment, searchable, wordsOf } from './words.js';
+import { optional } from './work.js';
 
-/** The newest events of the cluster; null while no host tells them, as those of an earlier version. */
-export let newest = null;
+/** The newest events of the cluster. */
+export let newest = [];
 
 export async function readEvents() {
   if (isAdmin()) {
-    await call('GET', '/v1/events?about=cluster&limit=8').then(
-      (page) => (newest = page.events),
-      (error) => (newest = error.status === 404 ? null : newest),
-    );
+    newest = (await optional(call('GET', '/v1/events?about=cluster&limit=8')))?.events ?? newest;
     update();
   }
 }
@@ -31,18 +32,19 @@ const KINDS = {
   'Users and projects': /^(user|project|domain|role|credential|quota)\./,
 };
 
-const filter = { text: '', kind: '', hours: '' };
 /** list: the newest first; older: the marker of what is not read yet. */
 const log = { list: null, older: null, rows: ROWS, error: null, busy: false };
 
 export const forgetEvents = () => Object.assign(log, { list: null, older: null, rows: ROWS });
 
-const isRecent = (e) => !filter.hours || Date.parse(e.at) > Date.now() - Number(filter.hours) * 3600000;
+const isRecent = (e) => !place.params.hours || Date.parse(e.at) > Date.now() - Number(place.params.hours) * 3600000;
 
 function matching() {
-  const words = filter.text.toLowerCase().split(/\s+/);
-  const has = (text) => words.every((w) => text.includes(w));
-  return (log.list ?? []).filter((e) => isRecent(e) && (KINDS[filter.kind]?.test(e.kind) ?? true) && has([e.text, e.kind, e.user, e.project, e.request_id, e.object?.id].join(' ').toLowerCase()));
+  const { q = '', kind } = place.params;
+  const words = wordsOf(q);
+  const has = (text) => words.every((word) => hasWord(text, word));
+  const hasWords = (e) => !words.length || has(searchable([e.text, e.kind, e.user, e.project, e.request_id, e.object?.id]));
+  return (log.list ?? []).filter((e) => isRecent(e) && (!Object.hasOwn(KINDS, kind) || KINDS[kind].test(e.kind)) && hasWords(e));
 }
 
 const needsOlder = () => log.older && log.list.slice(-1).every(isRecent) && matching().length <= log.rows;
@@ -82,14 +84,15 @@ function show(rows) {
 }
 
 export function allEvents() {
-  const set = (key) => (event) => ((filter[key] = event.target.value), show(ROWS));
+  const set = (key) => (event) => (navigate({ [key]: event.target.value }, key === 'q' ? key : ''), show(ROWS));
+  const { q = '', kind = '', hours = '' } = place.params;
   const kinds = isAdmin() ? Object.keys(KINDS) : ['Failures'];
   const found = matching();
   return html`<section class="sec"><h2>Events</h2>${problem(log.error, readAllEvents)}
     <div class="flt">
-      <label class="find"><input type="search" aria-label="Search events" placeholder="Text, user, project or request ID" .value=${filter.text} @input=${set('text')} /></label>
-      <select aria-label="Kind" @change=${set('kind')}>${options([['', 'Any kind'], ...kinds.map((k) => [k, k])], filter.kind)}</select>
-      <select aria-label="Period" @change=${set('hours')}>${options(PERIODS, filter.hours)}</select>
+      <label class="find"><input type="search" aria-label="Search events" placeholder="Text, user, project or request ID" .value=${q} @input=${set('q')} /></label>
+      <select aria-label="Kind" @change=${set('kind')}>${options([['', 'Any kind'], ...kinds.map((k) => [k, k])], kind)}</select>
+      <select aria-label="Period" @change=${set('hours')}>${options(PERIODS, hours)}</select>
     </div>
     ${found.length ? html`<ol class="ev card">${found.slice(0, log.rows).map(row)}</ol>` : nothing}
     <div class="foot">${found.length > log.rows ? html`<button class="btn sm" @click=${() => show(log.rows + ROWS)}>Older</button>` : !log.list || needsOlder() ? 'Reading the events' : count(found.length, 'event')}</div>

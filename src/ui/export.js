@@ -1,58 +1,58 @@
-// The way of an OVA or another packed file to its images: the file is staged, and the hosts import one disk after the other.
+// The steps from a file or a URL to its images.
 //
-// An archive is staged once, in an image of its own, which is deleted at the end. Where that is not possible or not needed,
-// each disk's own image gets the file.
+// A packed file is staged, and the hosts import one disk after the other. An archive is staged once, in an image of its
+// own, which is deleted at the end. Where that is not possible or not needed, each disk's own image gets the file.
 //
-// Each step first asks the hosts how far it has come. So a job goes on after a failure or a reload, with the members in KEPT,
-// and it needs the file only while that is not staged.
-import { Failure, call, failure, lastTask, newKey, pause, session, site } from './api.js';
-import { patiently, send as sendPieces } from './pieces.js';
-import { update } from './ui.js';
-import { otherDisks } from './unpack.js';
+// Each step first asks the hosts how far it has come. So a job goes on after a failure or a reload, with what stored.js
+// has kept, and it needs the file only while that is not staged.
+import { call, lastTask } from './api.js';
+import { Failure, unlessGone } from './failure.js';
+import { hasData } from './list.js';
+import { compareMarks, markOf } from './marks.js';
+import { patiently, same, send } from './pieces.js';
+import { notify, say, update } from './ui.js';
+import { furtherDisks } from './unpack.js';
+import { newKey, optional, pause, throwIfStopped } from './work.js';
 
-const ARCHIVE = ''; // in job.images, whose other keys are disks
+const THE_FILE = ''; // the slot in job.images of a plain upload or an archive; the others are disks
 const ONE_DISK = /\.(img|raw|qcow2|vmdk|vhdx?|vdi|iso)\.(gz|xz|bz2|zst)$/i;
 
-/** image: the one that gets the file; images: {disk: {key, id}}; staged: job.image has exactly the file. */
-const KEPT = ['fields', 'size', 'disk', 'allDisks', 'inPieces', 'shared', 'images', 'image', 'upload', 'piece', 'chunk', 'digest', 'staged'];
-export const progressOf = (job) => Object.fromEntries(KEPT.map((key) => [key, job[key]]));
-
-function note(job, changes) {
+function record(job, changes) {
   Object.assign(job, changes);
   job.keep();
   update();
 }
 
-function checkWanted(job) {
-  if (job.over) {
-    throw new Failure('The upload was stopped.');
-  }
-}
+const checkWanted = (job) => throwIfStopped({ aborted: job.over });
+const needsFile = () => Object.assign(new Failure('The file is needed again.'), { needsFile: true });
 
-/** The reply, or null for what does not exist. */
-const unlessGone = (reply) => reply.catch((error) => (error.status === 404 ? null : Promise.reject(error)));
-const read = async (job, id) => (id ? unlessGone(patiently(job, 'GET', `/v2/images/${id}`)) : null);
+/** A job waits for hosts to come back. A dialog, which has a signal, shows the refusal instead. */
+const request = (job, method, path, options = {}) =>
+  options.signal ? call(method, path, options) : patiently(job, method, path, options);
+
+const read = async (job, id) => (id ? patiently(job, 'GET', `/v2/images/${id}`).catch(unlessGone) : null);
 
 // ---- images -----------------------------------------------------------------------------------
 
-/** The request's key is kept before it is sent, so that a reload at this moment makes no second image. */
-async function imageFor(job, disk, fields) {
-  const found = await read(job, job.images[disk]?.id);
+/** The request is kept before it is sent, so that a reload at this moment makes no second image. */
+async function imageFor(job, slot, fields, signal) {
+  const found = await read(job, job.images[slot]?.id);
   if (found) {
     return found;
   }
   checkWanted(job);
-  if (!job.images[disk] || job.images[disk].id) {
-    job.images[disk] = { key: newKey() };
+  throwIfStopped(signal);
+  if (!job.images[slot] || job.images[slot].id) {
+    job.images[slot] = { key: newKey(), fields };
     job.keep();
   }
   try {
-    const image = await patiently(job, 'POST', '/v2/images', { body: fields, key: job.images[disk].key });
-    job.images[disk].id = image.id;
+    const image = await request(job, 'POST', '/v2/images', { body: fields, key: job.images[slot].key, signal });
+    job.images[slot] = { id: image.id };
     return image;
   } catch (error) {
     if (error.status >= 400 && error.status < 500) {
-      delete job.images[disk]; // the same key would get the same refusal
+      delete job.images[slot]; // the same key would get the same refusal
     }
     throw error;
   } finally {
@@ -61,55 +61,93 @@ async function imageFor(job, disk, fields) {
 }
 
 /** It has the user's properties, so that a refusal of those comes before the file is sent. */
-const archiveFields = ({ fields }) => ({ ...fields, name: `${[...fields.name].slice(0, 240).join('')} (archive)`, visibility: 'private', tessera_staging_only: 'true' });
+const archiveFields = ({ fields }) => ({
+  ...fields,
+  name: `${[...fields.name].slice(0, 240).join('')} (archive)`,
+  visibility: 'private',
+  tessera_staging_only: 'true',
+});
 
 /** The archive's image counts toward these limits, beside the disk that is being imported. */
 async function quotaAllowsArchive(job) {
-  const { usage } = await patiently(job, 'GET', '/v2/info/usage').catch(() => ({ usage: {} }));
-  return [usage.image_count_total, usage.image_count_uploading].every((q) => !q || q.limit < 0 || q.limit - q.usage >= 2);
+  const usage = (await optional(patiently(job, 'GET', '/v2/info/usage')))?.usage ?? {};
+  return [usage.image_count_total, usage.image_count_uploading].every(
+    (q) => !q || q.limit < 0 || q.limit - q.usage >= 2,
+  );
 }
 
 async function chooseWay(job) {
-  const inPieces = !!(await patiently(job, 'GET', '/v1/uploads?can_stage=true')).can_stage;
-  const wanted = inPieces && job.allDisks && !ONE_DISK.test(job.file?.name ?? '') && (await quotaAllowsArchive(job));
+  const wanted = job.allDisks && !ONE_DISK.test(job.mark?.name ?? '') && (await quotaAllowsArchive(job));
   // A cloud that protects properties may refuse that of the archive.
-  const archive = wanted && (await imageFor(job, ARCHIVE, archiveFields(job)).catch((error) => error.status !== 403 && Promise.reject(error)));
-  note(job, { inPieces, shared: !!archive });
+  const refused = (error) => error.status !== 403 && Promise.reject(error);
+  record(job, { shared: !!wanted && !!(await imageFor(job, THE_FILE, archiveFields(job)).catch(refused)) });
 }
 
-/** Deletes what the job has made, except for the disks that are complete. */
+/** Deletes what the job has made. Complete images stay, and so does an upload that another client uses. */
 export async function discard(job) {
-  for (const { id } of Object.values(job.images ?? {})) {
-    if (['queued', 'uploading', 'importing'].includes((await read(job, id))?.status)) {
-      await unlessGone(call('DELETE', `/v2/images/${id}`));
+  if (job.error?.foreign && !job.disk) {
+    return;
+  }
+  const receiver = job.upload && (await call('GET', `/v2/images/${job.image}`).catch(unlessGone));
+  if (receiver && !hasData(receiver)) {
+    // 409: it has been completed just now
+    await call('DELETE', `/v1/uploads/${job.upload}`).catch((error) => error.status === 409 || unlessGone(error));
+  }
+  for (const { id, key, fields } of Object.values(job.images)) {
+    // If the reply to a creation was lost, only the same request tells which image it has made.
+    const image = id
+      ? await call('GET', `/v2/images/${id}`).catch(unlessGone)
+      : fields && (await call('POST', '/v2/images', { body: fields, key, ms: 20000 }));
+    if (image && !hasData(image)) {
+      await call('DELETE', `/v2/images/${image.id}`, { ms: 20000 }).catch(unlessGone);
+    } else if (image && !job.disk) {
+      say(`${job.fields.name} is complete by now, so it was not deleted`);
     }
+  }
+}
+
+/** 'same', 'other' or 'unsure': whether this is the file with which the job began. */
+export async function recognize(job, file) {
+  const verdict = job.mark ? compareMarks(job.mark, await markOf(file)) : 'unsure';
+  if (verdict === 'other' || !(await same(job, file))) {
+    return 'other';
+  }
+  // Release 1.1.0 stored no mark, so the pieces that have arrived are all that there is to go by.
+  return job.digest || (!job.mark && job.sums?.length) ? 'same' : verdict;
+}
+
+// ---- a plain file -----------------------------------------------------------------------------
+
+/** Only the API says when the upload is over, never a guess of the page. */
+async function sendPlain(job) {
+  if (!job.file) {
+    throw needsFile();
+  }
+  const { id } = await imageFor(job, THE_FILE, job.fields);
+  checkWanted(job);
+  record(job, { image: id, upload: id === job.image ? job.upload : null });
+  await send(job);
+  for (;;) {
+    checkWanted(job);
+    const image = await patiently(job, 'GET', `/v2/images/${id}`);
+    if (hasData(image)) {
+      return image;
+    }
+    if (image.status === 'queued' || image.status === 'killed') {
+      throw new Failure('The data was sent, but the library did not keep it.', { help: 'Try again.' });
+    }
+    await pause(1000);
   }
 }
 
 // ---- staging ----------------------------------------------------------------------------------
 
-const broke = () => new Failure('The upload broke off, because the host stopped answering or the file was changed.', { help: 'Until all hosts are upgraded, a packed file is sent in one request, so the next try sends all of it again.' });
-
-function sendWhole(job) {
-  return new Promise((resolve, reject) => {
-    const xhr = new XMLHttpRequest();
-    job.under = new Map([[0, { xhr }]]);
-    xhr.open('PUT', `${site()}/v2/images/${job.image}/stage`);
-    xhr.setRequestHeader('X-Auth-Token', session.token);
-    xhr.setRequestHeader('Content-Type', 'application/octet-stream');
-    xhr.upload.onprogress = (event) => job.measure(event.loaded);
-    xhr.onload = () => (xhr.status === 204 ? resolve(null) : reject(failure({ status: xhr.status, text: xhr.responseText, headers: { get: (name) => xhr.getResponseHeader(name) } })));
-    xhr.onerror = xhr.onabort = () => reject(broke());
-    xhr.send(job.file);
-  });
-}
-
 /** Whether the hosts have staged the pieces that an earlier try has sealed. Forgets an upload that is over. */
 async function sealHasWorked(job) {
-  const ask = () => unlessGone(patiently(job, 'GET', `/v1/uploads/${job.upload}`));
+  const ask = () => patiently(job, 'GET', `/v1/uploads/${job.upload}`).catch(unlessGone);
   let upload = await ask();
   for (; upload?.state === 'checking' && !job.over; upload = await ask()) {
-    note(job, { state: 'checking', sent: job.size, checked: upload.bytes_checked });
+    record(job, { state: 'checking', sent: job.size, checked: upload.bytes_checked });
     await pause(700);
   }
   if (upload && (upload.state !== 'complete' || (upload.digest ?? job.digest) !== job.digest)) {
@@ -124,9 +162,9 @@ async function sealHasWorked(job) {
 /** An image has only one upload, and may need another one if its import fails. */
 async function endUpload(job, staged) {
   if (job.upload) {
-    await unlessGone(patiently(job, 'DELETE', `/v1/uploads/${job.upload}`));
+    await patiently(job, 'DELETE', `/v1/uploads/${job.upload}`).catch(unlessGone);
   }
-  note(job, { staged, upload: null });
+  record(job, { staged, upload: null });
 }
 
 /** Returns the id of the image once that has the file. */
@@ -138,12 +176,12 @@ async function stage(job, disk, fields) {
     return had.id;
   }
   if (!job.file) {
-    throw Object.assign(new Failure('The file is needed again.'), { needsFile: true });
+    throw needsFile();
   }
   const { id } = await imageFor(job, disk, fields);
   checkWanted(job);
-  note(job, { image: id, staged: false, state: 'sending' });
-  await (job.inPieces ? sendPieces(job) : sendWhole(job));
+  record(job, { image: id, staged: false, state: 'sending' });
+  await send(job);
   checkWanted(job);
   await endUpload(job, true);
   return id;
@@ -156,44 +194,76 @@ async function follow(job, id) {
   for (;;) {
     checkWanted(job);
     const image = await patiently(job, 'GET', `/v2/images/${id}`);
-    if (['active', 'deactivated'].includes(image.status)) {
+    if (hasData(image)) {
       return image;
     }
-    const task = image.status === 'importing' ? null : await lastTask(id).catch(() => null);
+    const task = image.status === 'importing' ? null : await optional(lastTask(id));
     if (task?.status === 'failure') {
-      throw new Failure(task.message || 'The import failed.');
+      const help = job.method ? 'Correct it, and try again.' : '';
+      throw Object.assign(new Failure(task.message || 'The import failed.', { help }), { image, firstDisk: !job.step });
     }
-    await pause(700);
+    await pause(job.method ? 1500 : 700);
   }
 }
 
-async function importDisk(job, { disk, fields }) {
-  let image = await read(job, job.images[disk]?.id);
+async function importFromFile(job, slot, { disk, fields }) {
+  let image = await read(job, job.images[slot]?.id);
   if (!image || ['queued', 'uploading'].includes(image.status)) {
-    const source = await (job.shared ? stage(job, ARCHIVE, archiveFields(job)) : stage(job, disk, fields));
-    image = await imageFor(job, disk, fields);
-    const method = { name: 'glance-direct', unpack: true, detect_format: true, disk, ...(job.shared && { staged_image: source }) };
+    const source = await (job.shared ? stage(job, THE_FILE, archiveFields(job)) : stage(job, slot, fields));
+    image = await imageFor(job, slot, fields);
+    const staged = job.shared && { staged_image: source };
+    const method = { name: 'glance-direct', unpack: true, detect_format: true, disk, ...staged };
+    checkWanted(job);
     await patiently(job, 'POST', `/v2/images/${image.id}/import`, { body: { method }, ms: 20000 });
   }
-  note(job, { state: 'unpacking', sent: job.size });
+  record(job, { state: 'unpacking', sent: job.size });
   return follow(job, image.id);
 }
 
-/** Returns the image of job.disk when all disks are active. Only its import tells which other disks there are. */
-export async function send(job) {
-  job.images ??= {};
+/** Lets the hosts fetch the job's URL into the image of that slot, which is made if there is none. */
+export async function beginImport(job, slot, { disk, fields }, signal) {
+  const id = job.images[slot]?.id ?? (await imageFor(job, slot, fields, signal)).id;
+  if (job.method.lacksSecret) {
+    const error = new Failure('The URL had a password or a signature, which the page has not kept.', {
+      help: 'Enter it again.',
+    });
+    throw Object.assign(error, { lacksSecret: true, image: await read(job, id) });
+  }
+  checkWanted(job);
+  const method = { ...job.method, ...(disk && { disk }), ...(slot !== 'first' && { detect_format: true }) };
+  await request(job, 'POST', `/v2/images/${id}/import`, { body: { method }, signal, ms: 20000 });
+  job.images[slot].begun = true;
+  job.keep();
+}
+
+async function importFromUrl(job, slot, wanted) {
+  const { id, begun } = job.images[slot] ?? {};
+  if (!begun && (!id || (await patiently(job, 'GET', `/v2/images/${id}`)).status === 'queued')) {
+    await beginImport(job, slot, wanted);
+  }
+  return follow(job, job.images[slot].id);
+}
+
+/** Returns the job's images when all are active. Only the import of the first disk tells which others there are. */
+export async function finish(job) {
+  if (!job.disk && !job.method) {
+    return [await sendPlain(job)];
+  }
   job.step = '';
-  if (job.inPieces === undefined) {
+  if (!job.method && job.shared === undefined) {
     await chooseWay(job);
   }
-  const first = await importDisk(job, job);
-  const others = job.allDisks ? otherDisks(first) : [];
+  const importDisk = job.method ? importFromUrl : importFromFile;
+  const images = [await importDisk(job, job.method ? 'first' : job.disk, job)];
+  const others = furtherDisks(images[0], job);
   for (const [n, { disk, fields }] of others.entries()) {
     job.step = `disk ${n + 2} of ${others.length + 1}`;
-    await importDisk(job, { disk, fields: { ...fields, disk_format: job.fields.disk_format ?? fields.disk_format } });
+    update();
+    images.push(await importDisk(job, disk, { disk, fields: { ...fields, disk_format: job.fields.disk_format } }));
   }
   if (job.shared) {
-    await patiently(job, 'DELETE', `/v2/images/${job.images[ARCHIVE].id}`).catch(() => {}); // otherwise it expires
+    const left = (error) => error.status !== 404 && notify(`“${archiveFields(job).name}” is left. ${error.message}`);
+    await patiently(job, 'DELETE', `/v2/images/${job.images[THE_FILE].id}`).catch(left);
   }
-  return first;
+  return images;
 }

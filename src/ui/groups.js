@@ -1,5 +1,6 @@
 // The rows of the list of images. A series of snapshots or backups of one server folds into a row that opens.
-import { filter, filtered, found, kindOf, order } from './list.js';
+import { kindOf } from './list.js';
+import { filter, filtered, found, order } from './search.js';
 import { update } from './ui.js';
 
 const opened = new Map(); // a group's key -> whether the user has opened or closed it

@@ -1,17 +1,23 @@
 // Is the library healthy, and if not, what is to be done? One sentence, the hosts' answers, a card for each
 // warning, the hosts, what happened, and where the images are.
-import { HOME, call, cutOff, every, health, homeIsKnown, hosts, isAdmin, lost, places, readPlaces, refreshHealth, takesChanges, trouble, unreached } from './api.js';
-import { cacheTable, readCaches } from './caches.js';
-import { cards, start as startHosts } from './cards.js';
-import { charts, readHistory } from './charts.js';
+import { HOME, call, cutOff, homeIsKnown, hosts, lost, unreached } from './api.js';
+import { cacheTable, cachesDown, readCaches } from './caches.js';
+import { byCard, cards, start as startHosts } from './cards.js';
 import { care } from './care.js';
+import { charts, readHistory } from './charts.js';
+import { directory, readDirectory } from './directory.js';
 import { diskTable } from './disks.js';
 import { newest, readEvents, row } from './events.js';
 import { actions, drainButton, joinToken, witnessToken } from './hosts.js';
 import { find, nameOf, now, readFaults, withFault } from './list.js';
+import { rereadLogin } from './login.js';
+import { isAdmin, session } from './session.js';
 import { checklist, unfinished } from './setup.js';
 import { clusterSpace, hostSpace } from './space.js';
-import { bones, bytes, cap, command, count, html, menu, moment, nothing, problem, span, update, withCode } from './ui.js';
+import { health, places, readPlaces, refreshHealth, takesChanges, trouble } from './status.js';
+import { bones, command, html, menu, nothing, problem, update, withCode } from './ui.js';
+import { bytes, cap, count, moment, number, span } from './words.js';
+import { every, optional } from './work.js';
 
 const COLUMNS = 150; // of the map; more images share them
 const NAMED = 10; // lost images
@@ -28,10 +34,13 @@ async function readOwnFaults() {
   }
 }
 
+/** The catalog comes with the token. */
+const readCatalog = () => isAdmin() && directory.embedded !== true && optional(readDirectory()).then(() => directory.embedded || rereadLogin());
+
 export function start() {
   hasAuthority = null;
   faultsRead = false;
-  stops = [every(5000, readOwnFaults), every(2000, () => Promise.all([refreshHealth(), readEvents()])), every(10000, readPlaces), every(10000, readCaches), every(30000, readHistory)];
+  stops = [every(5000, readOwnFaults), every(2000, () => Promise.all([refreshHealth(), readEvents()])), every(10000, readPlaces), every(10000, readCaches), every(30000, readHistory), every(30000, readCatalog)];
 }
 
 export function stop() {
@@ -52,7 +61,13 @@ function sentence(s) {
   if (down.length) {
     return `The library works. ${who}`;
   }
-  return s.warnings.length ? `The library works. ${count(s.warnings.length, 'thing')} to look at.` : 'Everything works.';
+  if (session.inCatalog === false) {
+    return 'The hosts work, but OpenStack clients cannot find them.';
+  }
+  if (s.warnings.length) {
+    return `The library works. ${count(byCard(s).length, 'thing')} to look at.`;
+  }
+  return cachesDown() ? `The library works. ${count(cachesDown(), 'cache is', 'caches are')} down.` : 'Everything works.';
 }
 
 /** What it would cost to lose each host or zone that the cluster cannot do without. */
@@ -63,7 +78,7 @@ function canLose(s) {
     return ['wa', 'No', 'changes have stopped already'];
   }
   if (!s.tolerance) {
-    return ['wa', 'Not known', 'this host runs an older version'];
+    return ['wa', 'Not known', ''];
   }
   const [name, cost] = costs(s.tolerance)[0] ?? [];
   if (!cost) {
@@ -77,7 +92,7 @@ const LEVELS = { yes: '', partly: 'wa', no: 'er' };
 
 const answers = () =>
   Object.entries(ACTIONS).map(([action, title]) => {
-    const { answer, reason } = health.service?.[action] ?? { answer: 'not known', reason: health.at ? 'this host runs an older version' : '' };
+    const { answer, reason } = health.service?.[action] ?? { answer: 'not known', reason: '' };
     return [title, [LEVELS[answer] ?? 'wa', cap(answer), reason]];
   });
 
@@ -98,7 +113,7 @@ function ceph(c) {
 function strangers() {
   if (unreached.length && hasAuthority === null) {
     hasAuthority = false;
-    call('GET', '/ui/ca.pem', { token: null, quiet: true, only: HOME }).then(() => ((hasAuthority = true), update()), () => {});
+    optional(call('GET', '/ui/ca.pem', { token: null, quiet: true, only: HOME })).then((pem) => ((hasAuthority = !!pem), update()));
   }
   const remedy = homeIsKnown
     ? html`Unless a firewall is in the way, it does not trust their certificates${hasAuthority ? html`: <a class="link" href="ca.pem" download="tessera-ca.pem">download the authority</a>, and install it in the browser` : ''}.`
@@ -107,6 +122,16 @@ function strangers() {
     ? html`<article class="card iss lo"><h3>${homeIsKnown ? 'Let this browser trust all hosts' : 'This browser uses one address'}</h3>
         <p>It does not reach ${unreached.map((url) => new URL(url).host).join(', ')}. Uploads and downloads work without them, but the page cannot turn to them when its own host fails. ${remedy}</p></article>`
     : nothing;
+}
+
+const unregistered = () => html`<article class="card iss"><h3>Register the library in Keystone</h3>
+  <p>Keystone’s catalog has no image service, so Nova and the OpenStack client cannot find the hosts. Run this on one:</p>
+  ${command('tessera keystone register')}</article>`;
+
+function degraded(s) {
+  const { degraded: short, total } = s.tolerance?.images ?? {};
+  const text = `${number(short)} of ${count(total, 'image')} ${short === 1 ? 'is' : 'are'} short of a replica.`;
+  return short > 0 ? html`<p>${text}</p>` : nothing;
 }
 
 // ---- what happened ----------------------------------------------------------------------------
@@ -146,14 +171,16 @@ const roles = (h, s) =>
 /** What an operator has begun with a host that is up. */
 const restOf = (h) => (up(h) && h.drain ? ['run', 'Draining'] : up(h) && h.maintenance ? ['off', 'In maintenance'] : null);
 
+const plannedOf = (h) =>
+  [h.maintenance && 'In maintenance', h.drain && 'Draining'].map((word) => (word ? html`<div class="mut">${word}</div>` : nothing));
+
 const addressOf = (h) => h.api_url?.replace(/^\w+:\/\//, '');
 
 function hostRow(h, s) {
-  const away = span((Date.now() - Date.parse(h.state_since)) / 1000);
-  const state = restOf(h) ?? { up: ['ok', 'Up'], down: ['bad', `Down for ${away}`], suspect: ['wa', 'Does not answer'] }[h.state] ?? ['off', h.state];
+  const state = restOf(h) ?? { up: ['ok', 'Up'], down: ['bad', 'Down'], suspect: ['wa', 'Does not answer'] }[h.state] ?? ['off', h.state];
   return html`<tr>
     <th scope="row"><b>${h.name}</b><small>${addressOf(h)}</small></th>
-    <td><span class=${`st ${state[0]}`}>${state[1]}</span></td>
+    <td><span class=${`st ${state[0]}`}>${state[1]}</span>${up(h) ? nothing : plannedOf(h)}</td>
     <td data-label="Role">${roles(h, s)}</td>
     <td data-label="Disk used">${h.total_bytes > 0 ? hostSpace(h, s) : '–'}</td>
     <td class="num" data-label="Sync latency">${up(h) && h.report?.sync_ms !== undefined ? `${h.report.sync_ms || '< 1'} ms` : '–'}</td>
@@ -199,7 +226,7 @@ function heard(s) {
 
 /** The checklist is long and may stay open for good, so it stands below the hosts. */
 function whatNeedsDoing(s) {
-  if (s.warnings.length || !(unreached.length || unfinished(s))) {
+  if (s.warnings.length || !(unreached.length || unfinished(s) || session.inCatalog === false)) {
     return cards(s);
   }
   return unfinished(s) ? html`<p class="mut">The setup has ${count(s.setup.filter((line) => !line.done).length, 'open step')}, listed below the hosts.</p>` : nothing;
@@ -225,7 +252,7 @@ function memberAdvice() {
 
 function memberView() {
   const ids = withFault('data_lost');
-  const fine = health.service ? 'The library works.' : 'Asking the hosts';
+  const fine = health.service && !health.error ? 'The library works.' : 'Asking the hosts';
   return html`<div class="lead"><h1>${trouble()?.sentence ?? fine}</h1><p>${faultsRead ? memberAdvice() : ''}</p></div>
     ${answerList(answers())}${ids.length ? lostImages(ids) : nothing}`;
 }
@@ -246,13 +273,17 @@ export function view() {
   if (!isAdmin()) {
     return memberView();
   }
-  if (!s) {
-    return html`${problem(health.error, refreshHealth)}<div class="lead"><h1>Asking the hosts</h1></div>${hostTable(null)}`;
+  if (health.error) {
+    return html`<div class="lead"><h1>${trouble()?.sentence ?? 'The hosts run, but have not told their status.'}</h1></div>
+      <div class="sec">${problem(health.error, refreshHealth)}</div>${answerList(answers())}${seenLast()}`;
   }
-  return html`<div class="lead"><div role="status"><h1>${sentence(s)}</h1></div>${heard(s)}</div>
+  if (!s) {
+    return html`<div class="lead"><h1>Asking the hosts</h1></div>${hostTable(null)}`;
+  }
+  return html`<div class="lead"><div role="status"><h1>${sentence(s)}</h1></div>${degraded(s)}${heard(s)}</div>
     ${answerList([...answers(), ['Lose one more host', canLose(s)]])}
-    <section class="sec"><h2>To do</h2>${whatNeedsDoing(s)}${strangers()}${notes(s)}</section>
+    <section class="sec"><h2>To do</h2>${whatNeedsDoing(s)}${session.inCatalog === false ? unregistered() : nothing}${strangers()}${notes(s)}</section>
     ${hostTable(s)}${diskTable(s)}
-    <div class="two sec"><section>${checklist(s)}${clusterSpace(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${charts()}</section><section><h2>Events ${newest ? html`<a class="link" href="#/activity">See all</a>` : nothing}</h2>${events(s)}</section></div>
-    ${cacheTable()}${map(s)}${newest ? care(s) : nothing}`;
+    <div class="two sec"><section>${checklist(s)}${clusterSpace(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${charts()}</section><section><h2>Events <a class="link" href="#/activity">See all</a></h2>${events(s)}</section></div>
+    ${cacheTable()}${map(s)}${care(s)}`;
 }

@@ -1,10 +1,25 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
-import { call, every, frozen, health, isAdmin, lacking, places, projectName, session } from './api.js';
-import { NO_FILTER, about, conditionOf, dateOf, filter, filtered, found, isDeleted, isShelved, kindOf, marked, nameOf, nounOf, now, order, ownerOf, refresh, searchAll, setFilter, sums, totalSize } from './list.js';
-import { ask, bones, breakable, bytes, count, day, dayAndHour, html, menu, nothing, number, of, options, problem, render, span, update } from './ui.js';
+import { ACTIONS, entriesFor } from './actions.js';
+import { frozen } from './api.js';
+import { attempt } from './dialog.js';
+import { projectName } from './directory.js';
 import { imagesInRows, listRows, toggleGroup } from './groups.js';
-import { may, mayAny, mayNow, memberCount } from './rights.js';
-import { findBroken, jobs, onDone, uploads } from './upload.js';
+import {
+  conditionOf, dateOf, isDeleted, isShelved, kindOf, nameOf, nounOf, now, openImage, ownerOf, refresh, searchAll,
+  totalSize,
+} from './list.js';
+import { linkTo, navigate, onPlace, place, searchFor } from './place.js';
+import { uploads } from './progress.js';
+import { may, memberCount } from './rights.js';
+import {
+  NO_FILTER, about, filter, filtered, followFilter, found, foundElsewhere, marked, order, sums,
+} from './search.js';
+import { isAdmin, session } from './session.js';
+import { health, lacking, places } from './status.js';
+import { bones, breakable, html, menu, note, nothing, options, problem, render, smallButton, update } from './ui.js';
+import { jobs } from './upload.js';
+import { bytes, count, day, dayAndHour, number, of, span } from './words.js';
+import { every } from './work.js';
 
 const BLOCK = 10; // rows that are drawn or left out together: thousands of rows would make the page slow
 
@@ -14,8 +29,8 @@ let panel = null; // image.js, once it was asked for
 let panelId = '';
 let stops = [];
 
-const lists = { '': 'Main list', hidden: 'Hidden images', community: 'Community images', deleted: 'Deleted images' };
-const kinds = { all: 'All', images: 'Images', snapshots: 'Snapshots', backups: 'Backups' };
+const lists = { '': 'Main list', hidden: 'Hidden images', community: 'Community images', declined: 'Declined images', deleted: 'Deleted images' };
+const kinds = { '': 'All', images: 'Images', snapshots: 'Snapshots', backups: 'Backups' };
 const ages = { 1: 'Over a day', 7: 'Over a week', 30: 'Over 30 days', 90: 'Over 90 days', 180: 'Over 180 days', 365: 'Over a year' };
 const showsDeleted = () => filter.list === 'deleted';
 
@@ -72,15 +87,24 @@ function look() {
   }
 }
 
+function followPlace() {
+  if (place.screen === 'images' && stops.length) {
+    followFilter();
+    openImage(place.rest);
+  }
+}
+onPlace(followPlace);
+
 export function start() {
-  stops = [every(10000, refresh), onDone(refresh), () => removeEventListener('scroll', look), () => removeEventListener('resize', look)];
+  stops = [() => openImage(''), () => removeEventListener('scroll', look), () => removeEventListener('resize', look)];
+  followPlace();
+  stops.push(every(10000, refresh));
   addEventListener('scroll', look, { passive: true });
   addEventListener('resize', look);
-  findBroken();
 }
 
 export function stop() {
-  stops.forEach((f) => f());
+  stops.splice(0).forEach((f) => f());
 }
 
 export const copiesOf = (id) => places.get(id);
@@ -89,34 +113,13 @@ export const copiesOf = (id) => places.get(id);
 
 function clear() {
   document.getElementById('find')?.focus(); // the button goes away
-  setFilter(NO_FILTER);
+  navigate(NO_FILTER);
 }
 
 // ---- actions ----------------------------------------------------------------------------------
 
-const lazy = (path) => (name, ...args) => path().then((m) => m[name](...args));
-const act = lazy(() => import('./image.js'));
-const add = lazy(() => import('./add.js'));
-
-export const mayRetry = (image) => image.status === 'queued' && conditionOf(image) === 'killed' && mayNow('upload_image', image);
-
-const actionsOnDeleted = (image) => (mayNow('delete_image') ? [['Undelete', () => act('undelete', [image])], ['Purge…', () => act('purge', image)]] : []);
-
-const actionsOnPresent = (image) =>
-  [
-    image.status === 'active' && may('download_image', image) && ['Download', () => act('download', image)],
-    image.status === 'active' && mayNow('download_image', image) && ['Link…', () => act('links', image)],
-    mayRetry(image) && ['Retry import…', () => add('retryImport', image)],
-    mayNow('add_member', image) && ['Share…', () => act('share', image)],
-    image.status === 'active' && mayNow('deactivate', image) && ['Deactivate…', () => act('deactivate', [image])],
-    image.status === 'deactivated' && mayNow('reactivate', image) && ['Reactivate', () => act('activate', image)],
-    mayNow('modify_image', image) && [image.protected ? 'Remove protection' : 'Protect from deletion', () => act('protect', image)],
-    image.os_hidden && mayNow('modify_image', image) && ['Unhide', () => act('unhide', image)],
-    !image.protected && mayNow('delete_image', image) && ['Delete…', () => act('remove', image)],
-  ].filter(Boolean);
-
-/** What can be done to an image now, by this user. */
-export const actions = (image) => (isDeleted(image) ? actionsOnDeleted(image) : actionsOnPresent(image));
+const add = (name, ...args) => attempt(async () => (await import('./add.js'))[name](...args));
+const openCli = (adds) => attempt(async () => (await import('./cli.js')).openCli(adds));
 
 const mayMark = () => ['delete_image', 'modify_image', 'deactivate'].some((right) => may(right));
 
@@ -136,32 +139,25 @@ export function visibilityOf(image) {
 
 function markedBar() {
   const images = chosen();
-  const button = (right, text, action) => ((showsDeleted() ? may(right) : mayAny(right, images)) && !frozen() ? html`<button class="btn sm" @click=${() => act(action, chosen(), unmark)}>${text}</button>` : nothing);
+  const buttons = entriesFor(images, (action) => action.many === 'button', unmark).reverse();
+  const more = () => entriesFor(chosen(), (action) => action.many === true, unmark);
   return html`<div class="marked" role="region" aria-label="Selected images">
     <b>${number(marked.size)} selected, ${bytes(totalSize(images))}</b>
-    ${showsDeleted()
-      ? [button('delete_image', images.length > 1 ? 'Undelete…' : 'Undelete', 'undelete'), button('delete_image', 'Purge…', 'purgeSelected')]
-      : [images.every((i) => i.protected) ? nothing : button('delete_image', 'Delete…', 'removeSelected'), button('modify_image', 'Visibility…', 'visibility'), button('deactivate', 'Deactivate…', 'deactivate')]}
+    ${buttons.map(([label, run]) => smallButton(label, run))}
+    ${more().length ? menu('More actions for the selection', more) : nothing}
     <button class="link" @click=${unmark}>Clear selection</button>
     ${marked.size === 1 ? html`<span class="mut">Hold Shift to select a range</span>` : nothing}
   </div>`;
 }
 
-function accept(image, status) {
-  const run = () => call('PUT', `/v2/images/${image.id}/members/${session.project.id}`, { body: { status } }).then(refresh);
-  ask({
-    title: status === 'accepted' ? 'Accept the image' : 'Hide the image',
-    text: html`<p>${nameOf(image)} of project ${ownerOf(image)} ${status === 'accepted' ? 'will be in your list, and VMs can start from it.' : 'will not be in your list.'}</p>`,
-    yes: status === 'accepted' ? 'Accept' : 'Hide',
-    run,
-  });
+function offerNote(image) {
+  const id = ownerOf(image) === image.owner ? nothing : html`<span class="mut">(${image.owner})</span> `;
+  const answers = entriesFor(image, (action) => [ACTIONS.accept, ACTIONS.decline].includes(action));
+  const text = html`Project <b dir="auto">${ownerOf(image)}</b> ${id}shares <b>${nameOf(image)}</b> with you.`;
+  return note(text, '', answers.map(([label, run]) => smallButton(label, run)));
 }
 
-const sharedNotes = () =>
-  now.shared.map(
-    (i) => html`<div class="note"><p>Project <b dir="auto">${ownerOf(i)}</b> ${ownerOf(i) === i.owner ? nothing : html`<span class="mut">(${i.owner})</span> `}shares <b>${nameOf(i)}</b> with you.</p>
-      ${mayNow('modify_member', i) ? html`<button class="btn sm" @click=${() => accept(i, 'accepted')}>Accept</button><button class="btn sm" @click=${() => accept(i, 'rejected')}>Hide</button>` : nothing}</div>`,
-  );
+const offerNotes = () => (now.offers.length ? html`<div class="offers">${now.offers.map(offerNote)}</div>` : nothing);
 
 // ---- the table --------------------------------------------------------------------------------
 
@@ -268,7 +264,7 @@ function row({ image, inGroup }, n) {
   const label = inGroup ? `${name} of ${dayAndHour(image.created_at)}` : name;
   return html`<tr class=${`${image.id === panelId ? 'sel' : ''} ${inGroup ? 'member' : ''}`} aria-rowindex=${n + 2}>
     <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${label}`} .checked=${marked.has(image.id)} @click=${(e) => toggle(image.id, e)} />` : nothing}</td>
-    <th scope="row"><a href=${isDeleted(image) ? nothing : `#/images/${image.id}`} title=${name} aria-label=${label} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${beneathName(image, inGroup)}</small></th>
+    <th scope="row"><a href=${isDeleted(image) ? nothing : linkTo('images', image.id)} data-id=${image.id} title=${name} aria-label=${label} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${beneathName(image, inGroup)}</small></th>
     <td class="few"><span class=${`st ${shape}`}>${word}</span> ${progress(image)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(image.owner)}>${projectName(image.owner)}</td>` : nothing}
     <td class="less">${visibilityOf(image)}</td>
@@ -276,13 +272,14 @@ function row({ image, inGroup }, n) {
     <td class="num few">${sizeOf(image)}</td>
     ${isAdmin() ? html`<td class="less">${tiles(image)}</td>` : nothing}
     <td class="num mut few">${dayAndHour(dateOf(image))}</td>
-    <td class="act">${actions(image).length ? menu(`Actions for ${label}`, () => actions(image)) : nothing}</td>
+    <td class="act">${entriesFor(image).length ? menu(`Actions for ${label}`, () => entriesFor(image)) : nothing}</td>
   </tr>`;
 }
 
 function heading(key, text, cls = '') {
   const on = order.key === key;
-  const sort = () => (Object.assign(order, { key, down: on ? !order.down : !['name', 'owner'].includes(key) }), update());
+  const down = on ? !order.down : !['name', 'owner'].includes(key);
+  const sort = () => navigate({ sort: key === 'created_at' ? '' : key, order: down ? '' : 'up' });
   return html`<th class=${cls} aria-sort=${on ? (order.down ? 'descending' : 'ascending') : nothing}><button @click=${sort}>${text}${on ? (order.down ? ' ↓' : ' ↑') : ''}</button></th>`;
 }
 
@@ -316,13 +313,13 @@ list_.addEventListener('keydown', arrows);
 /** The focus stays with its image when others come or go above it. */
 function keepFocus(draw) {
   const at = document.activeElement;
-  const linkOf = (row) => row?.querySelector('th a')?.hash;
+  const linkOf = (row) => row?.querySelector('th a')?.dataset.id;
   const row = at.closest('.list tbody tr');
   const link = linkOf(row);
   const n = row && [...row.querySelectorAll('input, a, summary')].indexOf(at);
   draw();
   if (link && linkOf(row) !== link) {
-    const now = list_.querySelector(`[href="${link}"]`)?.closest('tr');
+    const now = list_.querySelector(`[data-id="${link}"]`)?.closest('tr');
     now?.querySelectorAll('input, a, summary')[n]?.focus();
   }
 }
@@ -361,10 +358,10 @@ const mayAdd = () => may('add_image') && may('upload_image');
 
 const buttons = () =>
   mayAdd()
-    ? html`<button class="btn" @click=${() => add('openCli')}>Import with CLI</button>
+    ? html`<button class="btn" @click=${() => openCli(true)}>Import with CLI</button>
         <button class="btn" ?disabled=${frozen()} @click=${() => add('openUrl')}>Import from URL</button>
         <button class="btn pri" ?disabled=${frozen()} @click=${() => add('openUpload')}>Upload image</button>`
-    : html`<button class="btn" @click=${() => add('openCli', false)}>Log in with CLI</button>`;
+    : html`<button class="btn" @click=${() => openCli(false)}>Log in with CLI</button>`;
 
 const emptyForReaders = () => html`<section class="card none">
   <h2>No images yet</h2>
@@ -377,33 +374,39 @@ const empty = () => html`<section class="card none">
   <div class="ways">
     <div><h2>Upload</h2><p>A file on this computer, sent by the browser.</p><button class="btn pri" ?disabled=${frozen()} @click=${() => add('openUpload')}>Upload image</button></div>
     <div><h2>Import from URL</h2><p>The library downloads it by itself, say from a distribution's site.</p><button class="btn" ?disabled=${frozen()} @click=${() => add('openUrl')}>Import from URL</button></div>
-    <div><h2>Import with CLI</h2><p>From a server or a script, with commands that are ready to copy.</p><button class="btn" @click=${() => add('openCli')}>Import with CLI</button></div>
+    <div><h2>Import with CLI</h2><p>From a server or a script, with commands that are ready to copy.</p><button class="btn" @click=${() => openCli(true)}>Import with CLI</button></div>
   </div>
 </section>`;
 
+const pointer = ([list, n]) => html`<button class="btn pri" @click=${() => navigate({ ...NO_FILTER, q: filter.q, list })}
+  >Show ${count(n, 'match', 'matches')} in “${lists[list].replace(' images', '')}”</button>`;
+
 const nothingFound = () => html`<section class="card none">
   <h2>No image matches</h2>
-  <p>${[filter.text && `“${filter.text}”`, filter.kind !== 'all' && kinds[filter.kind], visibilities[filter.visibility], states[filter.status]?.[0], filter.owner && projectName(filter.owner), filter.age && `${ages[filter.age]} old`].filter(Boolean).join(', ')}: none of ${count(now.list.length, 'image')}.</p>
-  <button class="btn" @click=${clear}>Clear filters</button>
+  <p>${[filter.q && `“${filter.q}”`, filter.kind && kinds[filter.kind], visibilities[filter.visibility], states[filter.status]?.[0], filter.owner && projectName(filter.owner), filter.age && `${ages[filter.age]} old`].filter(Boolean).join(', ')}: none of ${count(now.list.length, 'image')}.</p>
+  <div class="do"><button class="btn" @click=${clear}>Clear filters</button>
+    ${filter.q.trim() ? foundElsewhere().map(pointer) : nothing}</div>
 </section>`;
 
-const choice = (key, label, words) => html`<select aria-label=${label} .value=${filter[key]} @change=${(e) => setFilter({ [key]: e.target.value })}>
+const choice = (key, label, words) => html`<select aria-label=${label} .value=${filter[key]} @change=${(e) => navigate({ [key]: e.target.value })}>
   <option value="">${`Any ${key}`}</option>
   ${options(Object.entries(words), filter[key])}
 </select>`;
 
-const keepsDeleted = () => now.deleteDelay || now.hasDeleted || showsDeleted();
+const hasTab = (list) =>
+  list === filter.list || ({ deleted: now.deleteDelay || now.hasDeleted, declined: now.declined.length }[list] ?? true);
 
 /** Each list opens without filters, because a status or an age means something else among the deleted images. */
 const listTabs = () => html`<div class="tabs" role="group" aria-label="List">
   ${Object.entries(lists)
-    .filter(([list]) => list !== 'deleted' || keepsDeleted())
-    .map(([list, name]) => html`<button aria-pressed=${filter.list === list} aria-label=${name} @click=${() => setFilter({ ...NO_FILTER, list })}>${name.replace(' images', '')}</button>`)}
+    .filter(([list]) => hasTab(list))
+    .map(([list, name]) => html`<button aria-pressed=${filter.list === list} aria-label=${name} @click=${() => navigate({ ...NO_FILTER, list })}>${name.replace(' images', '')}</button>`)}
 </div>`;
 
 const explainList = () =>
   ({
     hidden: 'A hidden image is left out of lists. It can still be used, and counts toward the quota.',
+    declined: 'Images that other projects have offered stay here if you decline them. You can still accept them.',
     community: 'Every project can use a community image, but only its owner has it in the main list.',
     deleted: `${now.deleteDelay ? `A deleted image is kept for ${span(now.deleteDelay)}. ` : ''}Undeleting brings it back with its ID, properties and members, but without its links.`,
   })[filter.list];
@@ -417,10 +420,10 @@ function narrowing() {
   const numbers = sums();
   return html`<label class="find"
       ><svg viewBox="0 0 16 16" width="13" height="13" aria-hidden="true" fill="none" stroke="currentColor" stroke-width="1.6"><circle cx="6.5" cy="6.5" r="4.5" /><path d="m10 10 4 4" /></svg
-      ><input id="find" type="search" placeholder="Name, ID, tag or OS" aria-label="Search images" .value=${filter.text} @input=${(e) => setFilter({ text: e.target.value })} /><kbd>/</kbd></label
+      ><input id="find" type="search" placeholder="Name, ID, tag or OS" aria-label="Search images" .value=${filter.q} @input=${searchFor} /><kbd>/</kbd></label
     >
     <div class="seg" role="group" aria-label="Kind">
-      ${Object.entries(kinds).map(([k, word]) => html`<button aria-pressed=${filter.kind === k} @click=${() => setFilter({ kind: k })}>${word} ${now.list ? number(numbers[k]) : ''}</button>`)}
+      ${Object.entries(kinds).map(([k, word]) => html`<button aria-pressed=${filter.kind === k} @click=${() => navigate({ kind: k })}>${word} ${now.list ? number(numbers[k || 'all']) : ''}</button>`)}
     </div>
     ${choice('visibility', 'Visibility', visibilities)}${showsDeleted() ? nothing : choice('status', 'Status', Object.fromEntries(Object.entries(states).map(([k, v]) => [k, v[0]])))}
     ${choice('age', 'Age', ages)}
@@ -431,12 +434,12 @@ const filters = () => html`<div class="flt">${narrowing()}${filtered() ? html`<b
 
 function body() {
   const list = found();
-  const none = now.list?.length === 0 && !now.error;
+  const none = now.list?.length === 0 && !now.error && !filtered();
   const instead = () => (!none ? nothingFound() : filter.list ? noneInList() : mayAdd() ? empty() : emptyForReaders());
   return html`${listTabs()}${none ? nothing : filters()}${marked.size ? markedBar() : nothing}${now.list && !list.length ? instead() : table(listRows())}
     <div class="foot">
       <span role="status">${now.list && !none ? `${filtered() ? `${number(list.length)} of ` : ''}${count(now.list.length, 'image')}${now.reading ? ', and more are being read' : now.more ? ', the newest ones' : ''}` : ''}</span>
-      ${now.more && filter.text.trim() ? html`<button class="link" @click=${() => searchAll(filter.text.trim())}>Look among the others for exactly this name or ID</button>` : nothing}
+      ${now.more && filter.q.trim() ? html`<button class="link" @click=${() => attempt(() => searchAll(filter.q.trim()))}>Look among the others for exactly this name or ID</button>` : nothing}
     </div>`;
 }
 
@@ -446,7 +449,7 @@ function focusOn(id) {
   if (id) {
     setTimeout(() => document.querySelector('.panel')?.focus());
   } else if (document.querySelector('.panel')?.contains(document.activeElement)) {
-    setTimeout(() => list_.querySelector(`[href$="${link}"]`)?.focus());
+    setTimeout(() => list_.querySelector(`[data-id="${CSS.escape(link)}"]`)?.focus());
   }
 }
 
@@ -458,7 +461,7 @@ function side(id) {
   if (id && !panel) {
     import('./image.js').then((m) => ((panel = m), update(), focusOn(id)));
   }
-  return panel ? panel.view(id) : nothing;
+  return panel && id ? panel.view() : nothing;
 }
 
 function summary() {
@@ -468,9 +471,14 @@ function summary() {
 }
 
 function quotaLine() {
-  const { image_size_total: size, image_count_total: images } = now.usage ?? {};
-  const meter = (q, text) => html`<span><progress class="disk" max=${q.limit || 1} .value=${q.usage} aria-hidden="true"></progress>${text}</span>`;
-  const parts = [size?.limit >= 0 && meter(size, of(size.usage * 2 ** 20, size.limit * 2 ** 20)), images?.limit >= 0 && meter(images, `${number(images.usage)} of ${count(images.limit, 'image')}`)].filter(Boolean);
+  const { limits, usage } = now.quota ?? {};
+  const [room, most] = [limits?.image_size_total * 2 ** 20, limits?.image_count_total];
+  const meter = (used, limit, text) =>
+    html`<span><progress class="disk" max=${limit || 1} .value=${used} aria-hidden="true"></progress>${text}</span>`;
+  const parts = [
+    usage && room >= 0 && meter(usage.size_bytes, room, of(usage.size_bytes, room)),
+    usage && most >= 0 && meter(usage.images, most, `${number(usage.images)} of ${count(most, 'image')}`),
+  ].filter(Boolean);
   return parts.length ? html`<p class="quota">Quota ${parts}</p>` : nothing;
 }
 
@@ -481,7 +489,7 @@ export function view(id) {
     ${now.error?.status || (now.error && !now.list) ? problem(now.error, refresh) : nothing}
     ${mayAdd() ? nothing : html`<div class="note"><p>On this project you may see images, ${may('download_image') ? 'and download them, ' : ''}but not add any. To upload and change them, ask an administrator for the role “member”.</p></div>`}
     ${now.moreFaults ? html`<div class="note er"><p>More images cannot be downloaded than the hosts can name. Some that are shown as ready may be among them.</p></div>` : nothing}
-    ${quotaLine()}${sharedNotes()}${uploads()}${body()}${side(id)}`;
+    ${quotaLine()}${offerNotes()}${uploads()}${body()}${side(id)}`;
 }
 
 // A file that misses the dialog must not replace the page, as browsers would do it.
@@ -501,6 +509,6 @@ export function key(event) {
     event.preventDefault();
     add('openUpload');
   } else if (event.key === 'Escape' && panelId) {
-    location.hash = '#/images';
+    location.hash = linkTo('images');
   }
 }

@@ -1,7 +1,11 @@
 // The hosts' addresses, the virtual IP, and whether one of two hosts can switch the other off.
-import { Failure, call, health, site, takesChanges, unreached } from './api.js';
+import { call, site, unreached } from './api.js';
+import { open } from './dialog.js';
+import { Failure } from './failure.js';
 import { witnessToken } from './hosts.js';
-import { cap, command, html, nothing, open, problem, update } from './ui.js';
+import { health, takesChanges } from './status.js';
+import { command, html, nothing, problem, update } from './ui.js';
+import { cap } from './words.js';
 
 // ---- addresses --------------------------------------------------------------------------------
 

@@ -1,6 +1,7 @@
 // Values of properties that Nova rejects. The hosts judge them, by the table from which the command warns.
 import { call } from './api.js';
 import { html, nothing, update } from './ui.js';
+import { optional } from './work.js';
 
 const TYPING = 300; // ms without a change, after which the hosts are asked
 
@@ -10,8 +11,7 @@ export function novaWarnings() {
   let rejected = [];
   let timer = 0;
   async function check(rows, text) {
-    // A host of an older version lacks the call, and then there is no warning.
-    const reply = await call('POST', '/v1/properties/check', { body: { properties: Object.fromEntries(rows) }, quiet: true }).catch(() => null);
+    const reply = await optional(call('POST', '/v1/properties/check', { body: { properties: Object.fromEntries(rows) }, quiet: true }));
     if (text === asked) {
       rejected = reply?.rejected ?? [];
       update();

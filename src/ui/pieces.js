@@ -1,9 +1,12 @@
 // An upload in pieces, to several hosts at a time: what a host that dies, a login that ends or a reload interrupts
 // goes on from the pieces that the library has.
-import { Failure, HOME, call, failure, fromHost, newKey, pause, proxyGaveUp, session, waitForLogin } from './api.js';
+import { HOME, call, fromHost, proxyGaveUp } from './api.js';
+import { Failure, failure, unlessGone } from './failure.js';
 import { LANES, Lanes } from './lanes.js';
 import { Routes, ask } from './routes.js';
+import { session, waitForLogin } from './session.js';
 import { update } from './ui.js';
+import { hex, newKey, optional, pause, throwIfStopped } from './work.js';
 import { ZeroFinder, dataHeader, isZero } from './zeros.js';
 
 const FULL = 8000; // before a piece is sent again for which there was no room
@@ -95,7 +98,7 @@ function put(job, n, route, { body, parts }) {
 /** A failure after which only a new upload helps. */
 const spoilt = (text = 'The file changed while it was sent, or it cannot be read any more.') => Object.assign(new Failure(text, { help: 'Choose the file again to start over.' }), { changed: true });
 
-const read = (blob) => blob.arrayBuffer().catch(() => Promise.reject(spoilt()));
+const read = async (blob) => (await optional(blob.arrayBuffer())) ?? Promise.reject(spoilt());
 
 /** {body, parts}: the piece without its zeros. `parts` is missing if the body is the whole piece. */
 async function bodyOf(job, n) {
@@ -152,7 +155,7 @@ async function deliver(job, n, lane) {
         job.lanes.cutOff(wasOpen);
       }
     } else if (reply.status === 400 && request.parts) {
-      request = { body: pieceOf(job, n) }; // a host of the first release knows no parts, and a proxy may refuse the long header
+      request = { body: pieceOf(job, n) }; // a proxy may refuse the long header
     } else if (reply.status === 413 && fromHost(reply)) {
       job.full = Object.assign(failure(reply), { until: Date.now() + FULL }); // a proxy's 413 has no such id, and stays
       update();
@@ -201,6 +204,7 @@ export async function patiently(job, method, path, options) {
         throw error;
       }
       await pause(2000);
+      throwIfStopped({ aborted: job.over });
     }
   }
 }
@@ -211,8 +215,6 @@ function free(data) {
   port1.postMessage(null, [data]);
   port2.close();
 }
-
-const hex = (data) => [...new Uint8Array(data)].map((b) => b.toString(16).padStart(2, '0')).join('');
 
 async function sha256(data) {
   const sum = await crypto.subtle.digest('SHA-256', data);
@@ -259,26 +261,12 @@ async function compare(job) {
   return job.digest;
 }
 
-/** Hosts of older versions show no digest. Then the image is read back, as a browser cannot hash a whole file. */
-async function readBack(job) {
-  job.state = 'comparing';
-  for (let n = 0; n < job.at.length && !job.over; n++) {
-    const from = (job.checked = n * job.piece);
-    update();
-    const { data } = await patiently(job, 'GET', `/v2/images/${job.image}/file`, { headers: { Range: `bytes=${from}-${from + sizeOf(job, n) - 1}` }, raw: true, ms: GONE });
-    if (!data || (await pieceSum(job, data)) !== job.sums[n]) {
-      return false;
-    }
-  }
-  return true;
-}
-
 /** If the reply to an earlier request was lost with its page, the image has an upload already, in which nothing has arrived. */
 async function begun(job, path, options) {
   try {
     return await call('POST', path, options);
   } catch (error) {
-    const earlier = error.status === 409 && job.disk && (await call('GET', '/v1/uploads')).uploads.find((u) => u.image === job.image && u.stage && u.size === job.size);
+    const earlier = error.status === 409 && (await call('GET', '/v1/uploads')).uploads.find((u) => u.image === job.image && !u.stage === !job.disk && u.size === job.size);
     return earlier ? call('GET', `/v1/uploads/${earlier.id}`) : Promise.reject(error);
   }
 }
@@ -291,16 +279,13 @@ export async function send(job) {
   let digest;
   job.sums = (job.upload && job.sums) || []; // the SHA-256 of each piece, as far as it is known
   let now = job.upload ? await patiently(job, 'GET', path()) : await begun(job, begin, { body: { image: job.image, size: job.file.size } });
-  if (job.disk && !now.stage) {
-    await call('DELETE', `/v1/uploads/${now.id}`); // it would make an active image of the packed file
-    throw new Failure('A host of an older version cannot take this file in pieces.', { help: 'Give up, and upload it again.' });
-  }
   take(job, now);
   job.digest = undefined;
   job.keep();
   for (let sealed = false; !job.over; now = await patiently(job, 'GET', path())) {
     if (now.state === 'failed' && sealed) {
-      throw failure({ status: now.error_status ?? 500, text: JSON.stringify({ message: now.error ?? 'The library refused the data.' }), headers: new Headers() });
+      const error = { message: now.error ?? 'The library refused the data.', reason: now.error_reason };
+      throw failure({ status: now.error_status ?? 500, text: JSON.stringify({ error }), headers: new Headers() });
     }
     const open = now.state === 'uploading' || now.state === 'failed'; // also after the seal, if a piece was lost
     if (open) {
@@ -317,7 +302,7 @@ export async function send(job) {
     Object.assign(job, { state: 'checking', checked: now.bytes_checked });
     update();
     if (now.state === 'complete') {
-      if (now.digest ? now.digest !== digest : !(job.disk ? sealed : await readBack(job))) {
+      if (now.digest !== digest) {
         throw foreign();
       }
       return;
@@ -346,7 +331,8 @@ export async function same(job, file) {
     }
     return (await digestOf(sums)) === job.digest;
   }
-  const { pieces } = job.upload ? await call('GET', `/v1/uploads/${job.upload}/pieces`) : { pieces: [] };
+  const none = { pieces: [] };
+  const { pieces } = job.upload ? (await call('GET', `/v1/uploads/${job.upload}/pieces`).catch(unlessGone)) ?? none : none;
   for (const p of pieces) {
     if ((sums[p.piece] = await sumOf(job, file, p.piece)) !== p.sha256) {
       return false;

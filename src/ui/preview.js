@@ -1,8 +1,11 @@
 // What a question shows of the images that it is about, and the check that they are still the same when it is answered.
-import { Failure, call, isAdmin } from './api.js';
-import { breakable, bytes, count, dayAndHour, html, nothing, render } from './ui.js';
+import { call } from './api.js';
+import { Failure } from './failure.js';
 import { visibilities } from './images.js';
 import { nameOf, nounOf, ownerOf, totalSize } from './list.js';
+import { isAdmin } from './session.js';
+import { breakable, html, nothing, render } from './ui.js';
+import { bytes, count, dayAndHour } from './words.js';
 
 const audienceOf = (image) => (visibilities[image.visibility] ?? image.visibility).toLowerCase();
 const factsOf = (image) => [`${audienceOf(image)} ${nounOf(image)}`, dayAndHour(image.created_at), image.size && bytes(image.size), isAdmin() && ownerOf(image)].filter(Boolean).join(', ');

@@ -1,11 +1,19 @@
 // Projects with their quotas and what they use. A member sees the own one.
-import { Failure, call, directory, each, every, frozen, isAdmin, projectName, readDirectory, session } from './api.js';
-import { ask, bones, breakable, bytes, copyButton, count, html, labelled, menu, nothing, number, problem, say, update } from './ui.js';
-import { NO_FILTER, setFilter, sums } from './list.js';
-import { change } from './users.js';
+import { formatAddress } from './address.js';
+import { call, changeIdentity, frozen } from './api.js';
+import { projectChooser } from './choose.js';
+import { ask } from './dialog.js';
+import { directory, projectName, readDirectory } from './directory.js';
+import { Failure, ifTaken } from './failure.js';
+import { readQuota } from './list.js';
+import { isAdmin, onForget, session } from './session.js';
+import { bones, breakable, copyButton, html, labelled, menu, nothing, problem, say, update } from './ui.js';
+import { bytes, count, number } from './words.js';
+import { each, every, optional, throwIfStopped } from './work.js';
 
 const now = { list: null, error: null, turns: 1 };
 let stop_ = () => {};
+onForget(() => (now.list = null));
 
 const LIMITS = {
   image_size_total: ['Stored images', 'MiB', 'size_bytes'],
@@ -14,30 +22,26 @@ const LIMITS = {
   image_count_uploading: ['Uploads at a time', '', 'uploading'],
 };
 
+const quotaOf = async (id) => (await call('GET', `/v1/quotas/${encodeURIComponent(id)}`)).quota;
+
 async function ofAll() {
-  const counting = call('GET', '/v1/space', { quiet: true, ms: 8000 }).catch(() => null); // an older host lacks it
-  await readDirectory();
+  const counting = optional(call('GET', '/v1/space', { quiet: true, ms: 8000 }));
+  await optional(readDirectory());
   const { quotas: set } = await call('GET', '/v1/quotas?owners=true');
   // Deleted projects and those of an external Keystone are known here by their images and quotas only.
   const quotas = new Map(set.map((q) => [q.project_id, q]));
   const space = await counting;
   const taken = new Map(Object.entries(space?.taken_by_project ?? {}));
   const takenBy = (id) => (taken.has(id) ? taken.get(id) : space?.current && id !== 'default' ? 0 : null);
-  const known = new Set([...directory.projects.keys(), ...quotas.keys(), ...[...taken.keys()].filter((id) => /^[\w-]{1,64}$/.test(id)), ...(directory.embedded ? [] : sums().owners)]);
-  const quotaOf = async (id) => quotas.get(id) ?? (await call('GET', `/v1/quotas/${encodeURIComponent(id)}`)).quota;
-  const all = await each([...known], async (id) => ({ id, name: id === 'default' ? 'Default quota' : projectName(id), taken: takenBy(id), ...(await quotaOf(id)) }));
+  const known = new Set([...(directory.embedded ? directory.projects.keys() : []), ...quotas.keys(), ...[...taken.keys()].filter((id) => /^[\w-]{1,64}$/.test(id))]);
+  const all = await each([...known], async (id) => ({ id, name: id === 'default' ? 'Default quota' : projectName(id), taken: takenBy(id), ...(quotas.get(id) ?? (await quotaOf(id))) }));
   const room = ({ usage }) => (usage ? usage.size_bytes + usage.stage_bytes : -1);
   return all.sort((a, b) => (b.taken ?? room(b)) - (a.taken ?? room(a)) || room(b) - room(a));
 }
 
 async function ofOwn() {
-  const { usage } = await call('GET', '/v2/info/usage');
-  const get = (key, f) => Object.fromEntries(Object.entries(usage).map(([k, v]) => [f(k), v[key]]));
-  const used = get('usage', (k) => LIMITS[k]?.[2] ?? k);
-  for (const key of ['size_bytes', 'stage_bytes']) {
-    used[key] *= 1048576;
-  }
-  return [{ id: session.project.id, name: session.project.name, limits: get('limit', (k) => k), usage: used }];
+  const [quota] = await Promise.all([readQuota(), optional(readDirectory())]);
+  return [{ ...quota, id: session.project.id, name: session.project.name }];
 }
 
 async function refresh() {
@@ -113,27 +117,51 @@ function edit(project) {
 
 const nameField = (name = '') => labelled('Name', html`<input name="name" required maxlength="64" autofocus autocomplete="off" .value=${name} />`);
 
-const create = () => ask({ title: 'New project', text: nameField(), yes: 'Create', run: ({ name }) => change('POST', '/projects', { project: { name: name.trim() } }).then(refresh) });
+/** An external Keystone may have thousands of projects, so the table has only those with images or a quota. */
+function editAnother() {
+  const chooser = projectChooser('project');
+  ask({
+    title: 'Quota of another project',
+    text: () => html`${chooser.field()}${chooser.warning()}`,
+    yes: 'Continue',
+    run: async (typed, signal) => {
+      const id = await chooser.id(typed.project);
+      const chosen = { id, name: projectName(id), ...(await quotaOf(id)) };
+      throwIfStopped(signal);
+      setTimeout(() => edit(chosen));
+    },
+  });
+}
 
-const rename = (p) => ask({ title: `Rename ${p.name}`, text: nameField(p.name), yes: 'Rename', run: ({ name }) => name !== p.name && change('PATCH', `/projects/${p.id}`, { project: { name: name.trim() } }).then(refresh) });
+const saveName = (method, path, name, signal) =>
+  changeIdentity(method, path, { project: { name: name.trim() } }, signal).catch(ifTaken('project', name.trim())).finally(refresh);
+
+const create = () =>
+  ask({ title: 'New project', text: nameField(), yes: 'Create', run: ({ name }, signal) => saveName('POST', '/projects', name, signal) });
+
+function rename({ id }) {
+  const before = directory.projects.get(id).name;
+  const run = ({ name }, signal) => name !== before && saveName('PATCH', `/projects/${id}`, name, signal);
+  ask({ title: `Rename ${before}`, text: nameField(before), yes: 'Rename', run });
+}
 
 const remove = (p) =>
   ask({
     title: `Delete project ${p.name}?`,
-    text: html`<p>Its users lose their roles on it. Images are not deleted with it${p.usage?.images ? `: it owns ${count(p.usage.images, 'image')}, which only administrators can manage afterwards` : ''}.</p>`,
+    text: html`<p>Its users lose their roles on it, and their application credentials for it. Images are not deleted with it${p.usage?.images ? `: it owns ${count(p.usage.images, 'image')}, which only administrators can manage afterwards` : ''}.</p>`,
     yes: 'Delete',
     bad: true,
-    run: () => change('DELETE', `/projects/${p.id}`).then(refresh),
+    run: (values, signal) => changeIdentity('DELETE', `/projects/${p.id}`, undefined, signal).finally(refresh),
   });
 
 // ---- the screen -------------------------------------------------------------------------------
 
 const mayChange = () => isAdmin() && !frozen();
 
-const more = (p) => (directory.projects.has(p.id) ? menu(`Actions for ${p.name}`, () => [['Rename…', () => rename(p)], p.id !== session.project?.id && ['Delete…', () => remove(p)]]) : html`<span class="ic-room"></span>`);
+const more = (p) => (directory.embedded && directory.projects.has(p.id) ? menu(`Actions for ${p.name}`, () => [['Rename…', () => rename(p)], p.id !== session.project?.id && ['Delete…', () => remove(p)]]) : html`<span class="ic-room"></span>`);
 
 const imagesLink = (p) =>
-  isAdmin() && p.usage?.images ? html` · <a class="link" href="#/images" aria-label=${`Show the images of ${p.name}`} @click=${() => setFilter({ ...NO_FILTER, list: '', owner: p.id })}>Images</a>` : nothing;
+  isAdmin() && p.usage?.images ? html` · <a class="link" href=${formatAddress({ screen: 'images', params: { owner: p.id } })} aria-label=${`Show the images of ${p.name}`}>Images</a>` : nothing;
 
 const row = (p) => html`<tr>
   <th scope="row"><b title=${p.name}>${breakable(p.name)}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}${imagesLink(p)}`}</small></th>
@@ -141,7 +169,12 @@ const row = (p) => html`<tr>
   <td class="act">${mayChange() ? html`<span class="acts"><button class="btn sm" aria-label=${`Quota of ${p.name}`} @click=${() => edit(p)}>Quota…</button>${more(p)}</span>` : nothing}</td>
 </tr>`;
 
-export const view = () => html`<div class="hd"><h1>Projects</h1>${isAdmin() ? html`<span class="mut">Those that take the most disk space come first</span>` : nothing}<span class="sp"></span>${mayChange() && directory.embedded ? html`<button class="btn pri" @click=${create}>New project</button>` : nothing}</div>
+const addition = () =>
+  directory.embedded
+    ? html`<button class="btn pri" @click=${create}>New project</button>`
+    : html`<button class="btn" @click=${editAnother}>Quota of another project…</button>`;
+
+export const view = () => html`<div class="hd"><h1>Projects</h1>${isAdmin() ? html`<span class="mut">Those that take the most disk space come first</span>` : nothing}<span class="sp"></span>${mayChange() ? addition() : nothing}</div>
   ${now.error?.status || !now.list ? problem(now.error, refresh) : nothing}
   <div class="wrap"><table class="stack projects">
     <thead><tr><th>Project</th>${isAdmin() ? html`<th title="For one replica, with deleted images, and with shared data counted once">Space taken</th>` : nothing}${Object.values(LIMITS).map(([word]) => html`<th>${word}</th>`)}<td></td></tr></thead>

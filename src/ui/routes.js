@@ -3,7 +3,9 @@
 // Sending to several hosts at once is faster, but their own addresses often do not work: the browser may not trust their
 // certificates, and a firewall, NAT or an SSH tunnel may hide them. So such an address gets pieces only after it has answered,
 // and no piece waits for that answer. The page's own address takes the pieces while no other one does.
-import { HOME, pause, session, unreached } from './api.js';
+import { HOME, unreached } from './api.js';
+import { session } from './session.js';
+import { optional, pause } from './work.js';
 
 const FIRST_ANSWERS = 1000; // ms for which the first pieces wait, so that they go to different hosts
 const REST = 3000; // ms before an address that has failed is tried again; this doubles with each failure in a row
@@ -11,11 +13,8 @@ const REST_MAX = 60000;
 
 /** Would that host take a piece? Its status, or 0: a refusal is learnt before 32 MiB are sent for nothing. */
 export async function ask(url, token, ms = 5000) {
-  try {
-    return (await fetch(`${url}/v1/endpoints`, { headers: { 'X-Auth-Token': token }, credentials: 'omit', signal: AbortSignal.timeout(ms) })).status;
-  } catch {
-    return 0;
-  }
+  const init = { headers: { 'X-Auth-Token': token }, credentials: 'omit', signal: AbortSignal.timeout(ms) };
+  return (await optional(fetch(`${url}/v1/endpoints`, init)))?.status ?? 0;
 }
 
 /** A route is {url, direct, answers, worked, failures, restsUntil, asking}. It is `direct` if it is a host's own address. */

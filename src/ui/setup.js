@@ -1,7 +1,9 @@
 // The hosts' checklist for a safe setup. It is shown while a line is open.
-import { call, refreshHealth, takesChanges } from './api.js';
+import { call } from './api.js';
+import { ask } from './dialog.js';
 import { joinToken, witnessToken } from './hosts.js';
-import { ask, command, html, labelled, nothing, options } from './ui.js';
+import { refreshHealth, takesChanges } from './status.js';
+import { command, html, labelled, nothing, options } from './ui.js';
 
 const DELAYS = [['1d', '1 day'], ['3d', '3 days'], ['7d', '7 days'], ['30d', '30 days']];
 
@@ -31,6 +33,5 @@ const row = (line) => html`<li>
   <b class=${`st ${line.done ? 'ok' : 'off'}`}>${TITLES[line.item] ?? line.item}: ${line.done ? 'done' : 'open'}</b>
   <p>${line.text}</p>${line.done ? nothing : remedy(line)}</li>`;
 
-/** Hosts of older versions have no list. */
 export const unfinished = (s) => !!s.setup?.some((line) => !line.done);
 export const checklist = (s) => (unfinished(s) ? html`<section class="card setup"><h2>Finish the setup</h2><ul>${s.setup.map(row)}</ul></section>` : nothing);

@@ -1,135 +1,154 @@
-// Giving an image to others: to a project as a member, or to any tool as a link.
-import { Failure, call, directory, myProjects, patch, readDirectory } from './api.js';
-import { breakable, command, copyButton, fail, html, labelled, moment, nothing, open, options, problem, update } from './ui.js';
-import { nameOf, readAbout, refresh } from './list.js';
-import { mayNow, membersChanged } from './rights.js';
+// Giving an image to others: to a project as a member or as its owner, or to any tool as a link.
+import { call, readList, setField } from './api.js';
+import { isUnknownId, projectChooser } from './choose.js';
+import { ask, show, workIn } from './dialog.js';
+import { projectName } from './directory.js';
+import { Failure } from './failure.js';
+import { nameOf, ownerOf, readAbout, reread } from './list.js';
+import { mayNow } from './rights.js';
+import { command, copyButton, html, labelled, note, nothing, options, say, smallButton } from './ui.js';
+import { moment } from './words.js';
+import { optional } from './work.js';
+
+const READING = html`<p class="mut" role="status">Reading…</p>`;
 
 // ---- members ----------------------------------------------------------------------------------
 
-/** The Image API takes any text as a member or owner, but only a project's ID has an effect. */
-export function projectId(typed, known) {
-  const found = known.filter((p) => p.id === typed || p.name.toLowerCase() === typed.toLowerCase());
-  if (found.length > 1) {
-    throw new Failure(`Several projects are named “${typed}”.`, { help: 'Enter the ID of the one that you mean.' });
-  }
-  if (!found.length && directory.projects.size) {
-    throw new Failure(`There is no project “${typed}”.`);
-  }
-  if (!found.length && !/^[\da-f-]{32,64}$/.test(typed)) {
-    throw new Failure(`“${typed}” is neither a project ID nor the name of one of your projects.`, { help: 'Ask the other project for its ID, which its page Projects shows.' });
-  }
-  return found[0]?.id ?? typed;
-}
+const ANSWERS = { pending: 'not answered yet', accepted: 'accepted', rejected: 'declined' };
 
-export async function share(image) {
-  const form = { error: null, members: [], former: [], projects: [] };
+export function share(image) {
+  const form = { members: null, former: [] };
+  const chooser = projectChooser('member', image.owner);
+  const path = `/v2/images/${image.id}`;
   const read = async () => {
-    try {
-      image = await call('GET', `/v2/images/${image.id}`);
-      form.former = image.visibility === 'shared' ? [] : ((await readAbout(image)).former_members ?? []);
-      form.members = image.visibility === 'shared' ? (await call('GET', `/v2/images/${image.id}/members`)).members : [];
-      await readDirectory();
-      form.projects = directory.projects.size ? [...directory.projects.values()] : await myProjects().catch(() => []);
-    } catch (error) {
-      form.error ??= error;
-    }
-    update();
+    image = await call('GET', path);
+    form.former = image.visibility === 'shared' ? [] : (await readAbout(image)).former_members;
+    form.members = image.visibility === 'shared' ? (await call('GET', `${path}/members`)).members : [];
   };
-  const run = (change) => async (event) => {
-    event.preventDefault();
-    form.error = null;
-    try {
-      await change(event.target);
-    } catch (error) {
-      fail(form, error);
-    }
-    await read();
-    membersChanged(image);
-    refresh();
-  };
-  const add = run(async (element) => {
-    const typed = element.member.value.trim();
+  const change = (work) =>
+    workIn(form, (signal) => work(signal).finally(() => Promise.all([optional(read()), reread([image.id])])));
+
+  async function add(element, signal) {
     const told = form.former;
-    await first; // the names of projects
-    if (form.former.length > told.length) {
-      throw new Failure('Other projects would get the image too.', { help: 'They are named below. Press Share again if you agree.' });
+    const [member] = await Promise.all([chooser.id(element.member.value), read()]);
+    if (form.former.some((id) => !told.includes(id))) {
+      const help = 'They are named below. Press Share again if you agree.';
+      throw new Failure('Other projects would get the image too.', { help });
     }
-    const member = projectId(typed, form.projects);
     if (member === image.owner) {
       throw new Failure('That project owns the image.');
     }
     if (image.visibility !== 'shared') {
-      image = await patch(image.id, [{ op: 'replace', path: '/visibility', value: 'shared' }]);
+      await setField(image.id, 'visibility', 'shared', signal);
     }
-    await call('POST', `/v2/images/${image.id}/members`, { body: { member } });
+    await call('POST', `${path}/members`, { body: { member }, signal });
     element.reset();
+  }
+
+  const submit = (event) => {
+    const element = event.target;
+    event.preventDefault();
+    change((signal) => add(element, signal));
+  };
+  const row = ({ member_id: id, status }) => {
+    const stop = () => change((signal) => call('DELETE', `${path}/members/${encodeURIComponent(id)}`, { signal }));
+    const doubt = status === 'pending' && isUnknownId(id) ? '; this ID could not be checked' : '';
+    return html`<div class="item"><span><b>${projectName(id)}</b>
+        <span class="mut">${ANSWERS[status]}${doubt}</span></span>
+      ${mayNow('delete_member', image) ? smallButton('Stop sharing', stop) : nothing}</div>`;
+  };
+  const open = html`<p>Everybody can use it already. Sharing makes it visible to the chosen projects alone.</p>`;
+  const former = () => form.former.map(projectName).join(', ');
+  const before = () =>
+    note(`It was shared before. If you share it again, these projects get it back too: ${former()}.`);
+  const accept = html`<p>The other side accepts it on its page Images, or with this command:</p>
+    ${command(`openstack image set --accept ${image.id}`)}`;
+  const members = () =>
+    form.members.length ? [form.members.map(row), accept] : html`<p class="mut">It has no members.</p>`;
+  const body = () => html`${['public', 'community'].includes(image.visibility) ? open : nothing}
+    ${form.former.length ? before() : nothing}
+    <form class="inline" @submit=${submit}>${chooser.field()}<button class="btn pri">Share</button></form>
+    ${chooser.warning()}${form.members ? members() : form.error ? nothing : READING}`;
+  show(`Share ${nameOf(image)}`, body, { form, last: 'Done' });
+  workIn(form, read);
+}
+
+// ---- the owner --------------------------------------------------------------------------------
+
+export function changeOwner(image) {
+  const chooser = projectChooser('owner', image.owner);
+  const loss = image.owner ? ` The project ${ownerOf(image)} loses these rights.` : '';
+  const anyway = html`<label class="tick"><input type="checkbox" name="anyway" /> Use this ID all the same</label>`;
+  ask({
+    title: `Change the owner of ${nameOf(image)}`,
+    text: () => html`<p>The new owner can change and delete the image,
+        and it counts toward that project’s quota.${loss}</p>
+      ${chooser.field()}${chooser.warning()}${chooser.warning() === nothing ? nothing : anyway}`,
+    yes: 'Change owner',
+    run: async (typed, signal) => {
+      const id = await chooser.id(typed.owner);
+      if (isUnknownId(id) && !typed.anyway) {
+        throw new Failure('No project with this ID was found, so nothing was changed.', {
+          help: 'Correct or confirm it.',
+        });
+      }
+      await setField(image.id, 'owner', id, signal);
+      say('The owner is changed');
+      await reread([image.id]);
+    },
   });
-  const project = (id) => form.projects.find((p) => p.id === id)?.name ?? id;
-  const words = { pending: 'not answered yet', accepted: 'accepted', rejected: 'hidden' };
-  const first = read();
-  open(
-    (close) => html`<header><h1>Share ${breakable(nameOf(image))}</h1></header>
-      <div class="in">
-        ${problem(form.error)}
-        ${['public', 'community'].includes(image.visibility) ? html`<p>Everybody can use it already. Sharing makes it visible to the chosen projects alone.</p>` : nothing}
-        ${form.former.length ? html`<div class="note"><p>It was shared before. If you share it again, these projects get it back too: ${form.former.map(project).join(', ')}.</p></div>` : nothing}
-        <form class="inline" @submit=${add}>
-          ${labelled('Project', html`<input name="member" list="projects" required autocomplete="off" placeholder=${directory.projects.size ? 'Name or ID' : 'ID of the other project'} />`)}<button class="btn pri">Share</button>
-          <datalist id="projects">${form.projects.filter((p) => p.id !== image.owner).map((p) => html`<option value=${p.name}></option>`)}</datalist>
-        </form>
-        ${form.members.map(
-          (m) => html`<div class="item"><span><b>${project(m.member_id)}</b> <span class="mut">${words[m.status] ?? m.status}</span></span>
-            ${mayNow('delete_member', image) ? html`<button class="btn sm" @click=${run(() => call('DELETE', `/v2/images/${image.id}/members/${encodeURIComponent(m.member_id)}`))}>Stop sharing</button>` : nothing}</div>`,
-        )}
-        ${form.members.length
-          ? html`<p>The other side accepts it on its page Images, or with this command:</p>${command(`openstack image set --accept ${image.id}`)}`
-          : nothing}
-      </div>
-      <footer><span class="sp"></span><button class="btn" @click=${close}>Done</button></footer>`,
-    { form },
-  );
 }
 
 // ---- links ------------------------------------------------------------------------------------
 
-const LIVES = [[3600, '1 hour'], [86400, '1 day'], [7 * 86400, '7 days'], [30 * 86400, '30 days'], [365 * 86400, '1 year']];
+const LIVES = [
+  [3600, '1 hour'],
+  [86400, '1 day'],
+  [7 * 86400, '7 days'],
+  [30 * 86400, '30 days'],
+  [365 * 86400, '1 year'],
+];
 
-const newLink = (link) => html`<div class="lab">New link<span class="sp"></span>${copyButton(link.url, 'link')}</div>
+const makerOf = (link) => link.user_name || link.user || (link.project ? 'another project' : 'an operator');
+const endOf = (link) => `…${link.id.slice(-6)}`;
+
+const newLink = (link) => html`<div class="lab">New link ${endOf(link)}<span class="sp"></span>
+    ${copyButton(link.url, 'link')}</div>
   <pre id="link" class="whole">${link.url}</pre>
   <p role="status">Copy it now, because it is not shown again. It expires at ${moment(link.expires_at)}.</p>`;
 
 export function links(image) {
   const path = `/v1/images/${image.id}/links`;
-  const form = { error: null, links: [], made: null, busy: false };
-  const run = async (change) => {
-    Object.assign(form, { error: null, busy: !!change });
-    update();
-    try {
-      await change?.();
-      form.links = (await call('GET', path)).links;
-    } catch (error) {
-      fail(form, error);
-    }
-    form.busy = false;
-    update();
-  };
+  const form = { links: null, made: null };
+  const run = (change) =>
+    workIn(form, async (signal) => {
+      await change?.({ signal, ms: 20000 });
+      form.links = (await readList(path, 'links')).items;
+    });
   const create = (event) => {
     event.preventDefault();
     const body = { seconds: Number(event.target.seconds.value) };
-    run(async () => (form.made = await call('POST', path, { body, ms: 20000 })));
+    run(async (options) => (form.made = await call('POST', path, { ...options, body })));
   };
-  const revoke = (link) => run(() => call('DELETE', `${path}/${link.id}`, { ms: 20000 }).then(() => link.id === form.made?.id && (form.made = null)));
-  const row = (link) => html`<div class="item"><span>By <b>${link.user_name || link.user || 'an operator'}</b>, expires at ${moment(link.expires_at)}</span>
+  const revoke = (link) =>
+    run(async (options) => {
+      await call('DELETE', `${path}/${link.id}`, options);
+      form.made = link.id === form.made?.id ? null : form.made;
+    });
+  const row = (link) => html`<div class="item"><span><span class="mono">${endOf(link)}</span>
+      by <b>${makerOf(link)}</b>, expires at ${moment(link.expires_at)}
+      ${link.works === false ? html`<span class="mut">It does not work at present.</span>` : nothing}</span>
     <button class="btn sm" ?disabled=${form.busy} @click=${() => revoke(link)}>Revoke</button></div>`;
+  const creation = () => html`<p>Anybody who has a link can download this image without logging in.
+      Use one for tools that only take a URL, such as Proxmox, iPXE or a BMC.</p>
+    <form class="inline" @submit=${create}>
+      ${labelled('Valid for', html`<select name="seconds">${options(LIVES, 3600)}</select>`)}
+      <button class="btn pri" ?disabled=${form.busy}>Create link</button></form>`;
+  const resting = html`<p>The links of a deactivated image work again when it is reactivated,
+    unless you revoke them.</p>`;
+  const list = () => (form.links.length ? form.links.map(row) : html`<p class="mut">It has no links.</p>`);
+  const body = () => html`${image.status === 'active' ? creation() : resting}
+    ${form.made ? newLink(form.made) : nothing}${form.links ? list() : form.error ? nothing : READING}`;
+  show(`Links to ${nameOf(image)}`, body, { form, last: 'Done' });
   run();
-  open(
-    (close) => html`<header><h1>Links to ${breakable(nameOf(image))}</h1></header>
-      <div class="in">${problem(form.error)}
-        <p>Anybody who has a link can download this image without logging in. Use one for tools that only take a URL, such as Proxmox, iPXE or a BMC.</p>
-        <form class="inline" @submit=${create}>${labelled('Valid for', html`<select name="seconds">${options(LIVES, 3600)}</select>`)}<button class="btn pri" ?disabled=${form.busy}>Create link</button></form>
-        ${form.made ? newLink(form.made) : nothing}${form.links.map(row)}
-      </div>
-      <footer><span class="sp"></span><button class="btn" @click=${close}>Done</button></footer>`,
-    { form },
-  );
 }

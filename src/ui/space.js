@@ -1,5 +1,6 @@
 // What takes the space on the hosts' disks, which often have other files too: a bar, and its legend.
-import { bytes, count, html, nothing, of } from './ui.js';
+import { html, nothing } from './ui.js';
+import { bytes, count, of } from './words.js';
 
 const within = (n, most) => Math.max(0, Math.min(Math.round(n), most));
 

@@ -1,5 +1,6 @@
 // OVAs, other archives and compressed files. The hosts unpack them and read their descriptors. The page only joins the files
 // of a folder, and shows what the hosts have made of them. export.js sends them.
+import { inPageWords, parsed } from './failure.js';
 import { html, nothing } from './ui.js';
 
 // ---- an exported folder -----------------------------------------------------------------------
@@ -35,28 +36,29 @@ export const isDescriptor = (file) => /\.ovf$/i.test(file.name);
 const rank = (file) => [/\.ovf$/i, /\.mf$/i, /./].findIndex((ending) => ending.test(file.name));
 
 /** The files as an OVA, in the order that it needs, however they were chosen. The browser reads them only while it sends it. */
-export const asOva = (files) => new File([...[...files].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1)).flatMap(member), new Uint8Array(2 * BLOCK)], files.find(isDescriptor).name);
+export const asOva = (files) => new File([...[...files].sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1)).flatMap(member), new Uint8Array(2 * BLOCK)], files.find(isDescriptor).name,
+  { lastModified: Math.max(...files.map((file) => file.lastModified)) });
 
 // ---- what the hosts have made of it -----------------------------------------------------------
 
 /** The disks of the image's OVA, if it has several. Users can write any text into a property. */
 function disksOf(image) {
-  try {
-    return JSON.parse(image.tessera_disks).filter((d) => typeof d?.disk === 'string');
-  } catch {
-    return [];
-  }
+  const disks = parsed(image.tessera_disks);
+  return Array.isArray(disks) ? disks.filter((d) => typeof d?.disk === 'string') : [];
 }
 
-/** [{disk, fields}] for the images of the other disks, which are named as the command names them. */
-export const otherDisks = (image) =>
-  disksOf(image)
-    .filter((d) => !d.this)
-    .map(({ disk }) => ({ disk, fields: { name: `${[...(image.name ?? '')].slice(0, 240).join('')}-disk${disk}`, disk_format: 'raw', container_format: 'bare', visibility: image.visibility } }));
+/** [{disk, fields}] for the images of a job's further disks, which are named as the command names them. */
+export function furtherDisks(image, { allDisks, moreDisks = [] }) {
+  const all = disksOf(image).filter((d) => !d.this).map(({ disk }) => [disk, disk]);
+  const start = [...(image.name ?? '')].slice(0, 240).join('');
+  const fieldsOf = (n) => ({ name: `${start}-disk${n}`, container_format: 'bare', visibility: image.visibility });
+  const numbered = allDisks ? all : moreDisks.map((disk, n) => [disk, n + 2]);
+  return numbered.map(([disk, n]) => ({ disk, fields: fieldsOf(n) }));
+}
 
 /** Which disk the image has, and what was set and dropped; null if there is nothing to say. */
 export function importReport(image) {
   const disks = disksOf(image).map((d) => `Disk ${d.disk}: ${d.file}${d.boots ? ', which boots' : ''}${d.this ? ' (this image)' : ''}`);
   const lines = [...disks, ...`${image.tessera_import_notes ?? ''}`.split('\n').filter(Boolean)];
-  return lines.length ? html`<ul class="report">${lines.map((line) => html`<li class=${/^(Warning|Dropped):/.test(line) ? 'wa' : nothing}>${line}</li>`)}</ul>` : null;
+  return lines.length ? html`<ul class="report">${lines.map((line) => html`<li class=${/^(Warning|Dropped):/.test(line) ? 'wa' : nothing}>${inPageWords(line)}</li>`)}</ul>` : null;
 }

@@ -1,18 +1,26 @@
-// Uploads: they go on above the list while one works elsewhere, one after the other. All belong to the page's user and project (api.js).
-import { Failure, HOME, call, cutOff, health, newKey, onChange, session } from './api.js';
-import { flawOf, nameOf } from './list.js';
-import { ask, bytes, html, nothing, of, problem, say, span, update } from './ui.js';
+// The queue of uploads and imports, which go on while one works elsewhere. All belong to the page's user and project.
+// Files are sent one after the other. export.js has the steps of a job, and progress.js its card.
+import { call } from './api.js';
+import { Failure, reworded, unlessGone } from './failure.js';
+import { flawOf, hasData, nameOf, readQuota, reread } from './list.js';
+import { guardLeaving } from './login.js';
+import { compareMarks, markOf } from './marks.js';
+import { onForget, session } from './session.js';
+import { forgetSecretUrls, storeJob, storedJobs, unstoreJob } from './stored.js';
+import { notify, say, update } from './ui.js';
+import { bytes, count } from './words.js';
+import { each, newKey, optional } from './work.js';
 
-const TILES = 120;
-const KEPT = 'tessera.uploads'; // what this browser began and did not end: {upload id: {name, user, project}}, and for packed files {key: {name, user, project, packed}}
-
-/** {file, size, fields, image, state, sent, error, ...}; state: broken (no file), matching, waiting, sending, paused, comparing, checking, unpacking, failed, done (with a report or a flaw). */
+/**
+ * What stored.js keeps, and {key, file, state, sent, error, ...}. The states are broken (it needs its file), waiting,
+ * sending, paused, comparing, checking, unpacking, importing (from a URL), failed, and done (with a report or a flaw).
+ */
 export const jobs = [];
-const done = new Set();
-/** Calls f after each upload; the answer takes that back. */
-export const onDone = (f) => (done.add(f), () => done.delete(f));
 
-// ---- sending ----------------------------------------------------------------------------------
+const steps = () => import('./export.js');
+const USES_THE_LINE = ['sending', 'comparing', 'checking', 'unpacking'];
+
+// ---- progress ---------------------------------------------------------------------------------
 
 const DRAWN = 250; // ms between two looks at the progress: drawing more often costs what sending needs
 const WINDOW = 6000; // ms over which the rate is taken
@@ -32,261 +40,119 @@ function measure(job, sent) {
 }
 setInterval(() => jobs.filter((j) => j.state === 'sending').forEach((j) => measure(j, j.sent)), 1000);
 
-// ---- what outlives the page -------------------------------------------------------------------
+// ---- which tab has a job ----------------------------------------------------------------------
 
-const remembered = () => JSON.parse(localStorage.getItem(KEPT) ?? '{}');
-
-function remember(id, value) {
-  localStorage.setItem(KEPT, JSON.stringify({ ...remembered(), [id]: value }));
+/** Takes the lock that tells other tabs to leave the job alone. Returns false if another tab has it. */
+function claim(job) {
+  if (job.release || !navigator.locks) {
+    return true;
+  }
+  return new Promise((resolve) =>
+    navigator.locks.request(job.key, { ifAvailable: true }, (lock) => {
+      const kept = lock && new Promise((release) => (job.release = release));
+      resolve(!!lock);
+      return kept;
+    }),
+  );
 }
 
-/** Whether anything is left of a packed file's images. */
-async function hasImages({ images }) {
-  const exists = ({ id }) => !id || call('GET', `/v2/images/${id}`).then(() => true, (error) => error.status !== 404);
-  return (await Promise.all(Object.values(images).map(exists))).some(Boolean);
+function unclaim(job) {
+  job.release?.();
+  job.release = null;
 }
 
-const inThisProject = ({ project }) => !project || project === session?.project?.id;
-
-/** Uploads that this browser began, and that no tab goes on with. They need the file again, unless it is staged. */
-export async function findBroken() {
-  const mine = Object.entries(remembered()).filter(([, u]) => u.user === session?.user.id && inThisProject(u));
-  if (!mine.length) {
-    return;
-  }
-  const { uploads } = await call('GET', '/v1/uploads').catch(() => ({ uploads: null }));
-  const { held } = (await navigator.locks?.query()) ?? { held: [] };
-  const idle = (id) => remembered()[id] && !held.some((l) => l.name === id) && !jobs.some((j) => j.upload === id || j.key === id);
-  for (const [id, { name, packed }] of mine.filter(([id]) => idle(id))) {
-    const u = uploads?.find((x) => x.id === id);
-    const progress = packed && { images: { [packed.disk]: { id } }, ...packed }; // before 0.7, the key was the one image
-    if (packed ? !(await hasImages(progress)) : uploads && !u) {
-      remember(id, undefined); // ended or given up elsewhere
-    } else if (packed && idle(id)) {
-      jobs.push({ ...progress, key: id, state: 'waiting', sent: 0 });
-    } else if (u?.state === 'uploading' && idle(id)) {
-      jobs.push({ fields: { name }, image: u.image, upload: id, size: u.size, piece: u.piece_bytes, chunk: u.digest_chunk_bytes, state: 'broken', sent: 0 });
-    }
-  }
-  next();
+function unlist(job) {
+  jobs.splice(0, jobs.length, ...jobs.filter((other) => other !== job));
   update();
 }
 
-/** Several files are an exported folder. */
-async function fileOf(files) {
-  const { asOva, isDescriptor } = await import('./unpack.js');
-  return files.some(isDescriptor) ? asOva(files) : files[0];
+/** The job is over, for all tabs. */
+function endJob(job) {
+  unlist(job);
+  unstoreJob(job);
+  unclaim(job);
 }
 
-async function chooseAgain(job, files) {
-  const [{ same }, file] = await Promise.all([import('./pieces.js'), fileOf(files)]);
-  Object.assign(job, { error: null, comparing: true });
-  update();
-  try {
-    if (!(await same(job, file))) {
-      throw new Failure('This is another file, or it was changed.', { help: `Choose the one of ${bytes(job.size)} that the upload began with, or give up and start over.` });
+function newJob(members) {
+  const job = { key: newKey(), user: session.user.id, project: session.project?.id, images: {}, sent: 0, ...members };
+  return Object.assign(job, { keep: () => storeJob(job), measure: (sent) => measure(job, sent) });
+}
+
+// ---- running ----------------------------------------------------------------------------------
+
+export const outcomeOf = (flaws) => (flaws.length ? 'is stored, but a VM will probably not start from it' : 'is ready');
+
+/** Says that the images have their data. Flaws, and what an import has set and dropped, stay above the list. */
+async function announce([first, ...others]) {
+  const report = (await import('./unpack.js')).importReport(first);
+  const flaws = [flawOf(first), ...others.map((i) => flawOf(i) && `${nameOf(i)}: ${flawOf(i)}`)].filter(Boolean);
+  if (flaws.length || report) {
+    jobs.push({ fields: { name: nameOf(first) }, state: 'done', flaws, report });
+  }
+  say(`${nameOf(first)} ${outcomeOf(flaws)}`);
+}
+
+/** The limit on uploads at a time is refused like a full quota, but deleting images does not help against it. */
+async function explained(error) {
+  const quota = error.status === 413 && error.id && (await optional(readQuota()));
+  const most = quota?.limits?.image_count_uploading;
+  const help = `The project may have ${count(most, 'upload')} at a time. Try again when another one has ended.`;
+  return most >= 0 && quota.usage?.uploading >= most ? reworded(error, error.message, help) : error;
+}
+
+/** Its image is gone, so the next try starts over with the same choices. */
+function startAfresh(job) {
+  Object.assign(job, { images: {}, image: null, upload: null, digest: undefined, staged: false, shared: undefined });
+  job.keep();
+}
+
+const imageIdsOf = (job) => Object.values(job.images).flatMap(({ id }) => id ?? []);
+
+async function noteFailure(job, error) {
+  if (error.needsFile) {
+    job.state = 'broken';
+    unclaim(job);
+  } else if (job.over) {
+    job.state = 'paused'; // or given up, and then it is not shown
+  } else if (error.status === 404 && job.method) {
+    endJob(job);
+    notify(`The import of ${job.fields.name} has ended, because its image was deleted.`);
+  } else {
+    Object.assign(job, { error: await explained(error), state: 'failed' });
+    if (error.status === 404 && !job.disk) {
+      job.upload = null; // it has ended elsewhere
     }
-    Object.assign(job, { file, state: 'waiting' });
-    next();
-  } catch (error) {
-    job.error = error;
   }
-  job.comparing = false;
-  update();
 }
 
-const optionsOf = (job) => JSON.stringify([job.size, job.fields, job.disk, job.allDisks]);
-const isStopped = (job) => ['broken', 'failed', 'paused'].includes(job.state);
-
-/** A user who uploads an unfinished export again, with the same options, continues it. Otherwise the new job takes its turn. */
-async function match(job) {
-  const alike = jobs.filter((j) => (isStopped(j) || !j.file) && (j.digest || j.upload) && !j.error?.changed && optionsOf(j) === optionsOf(job));
-  for (const earlier of alike) {
-    const isSame = await import('./pieces.js').then((m) => m.same(earlier, job.file)).catch(() => false);
-    if (isSame && jobs.includes(job) && !earlier.dropped) {
-      jobs.splice(jobs.indexOf(job), 1);
-      earlier.file = job.file;
-      return isStopped(earlier) ? again(earlier) : update();
-    }
-  }
-  job.state = 'waiting';
-  next();
-  return update();
-}
-
-// ---- one after the other ----------------------------------------------------------------------
-
-/** Runs @send, which calls its argument with the id and the entry by which a later page finds the job. A lock tells other tabs that it runs. */
-async function whileRemembered(job, send) {
-  const [user, project] = [session.user.id, session.project?.id];
-  let id;
-  let free;
-  const ended = new Promise((resolve) => (free = resolve));
+async function runJob(job) {
   try {
-    const result = await send((key, entry) => {
-      remember(key, { name: job.fields.name, user, project, ...entry });
-      if (id !== key) {
-        navigator.locks?.request((id = key), () => ended);
-      }
-    });
-    if (!job.over) {
-      remember(id, undefined);
+    if (!(await claim(job))) {
+      throw Object.assign(new Failure('Another tab is continuing this upload.'), { elsewhere: true });
     }
-    return result;
-  } finally {
-    free(null);
-  }
-}
-
-/** Returns the image when it is active, as sendPacked does. */
-async function sendPlain(job) {
-  const { send } = await import('./pieces.js');
-  job.image ??= (await call('POST', '/v2/images', { body: job.fields })).id;
-  await whileRemembered(job, (keep) => {
-    job.keep = () => keep(job.upload);
-    return send(job);
-  });
-  return job.over ? null : untilActive(job);
-}
-
-async function sendPacked(job) {
-  const { progressOf, send } = await import('./export.js');
-  const { held } = (await navigator.locks?.query()) ?? { held: [] };
-  if (job.key && held.some((l) => l.name === job.key)) {
-    throw Object.assign(new Failure('Another tab is continuing this upload.'), { elsewhere: true });
-  }
-  Object.assign(job, remembered()[(job.key ??= newKey())]?.packed); // another tab may have come further
-  return whileRemembered(job, (keep) => {
-    job.keep = () => keep(job.key, { packed: progressOf(job) });
-    return send(job);
-  });
-}
-
-const outcomeOf = (flaw) => (flaw ? 'is stored, but a VM will probably not start from it' : 'is ready');
-
-/** Says that an image has its data. A flaw, and the report of what an import has set and dropped, stay above the list until the user closes them. */
-export function announce(image, report) {
-  const flaw = flawOf(image);
-  if (flaw || report) {
-    jobs.push({ fields: { name: nameOf(image) }, state: 'done', flaw, report });
-  }
-  say(`${nameOf(image)} ${outcomeOf(flaw)}`);
-}
-
-async function run(job) {
-  job.measure = (sent) => measure(job, sent);
-  try {
-    const image = await (job.disk ? sendPacked(job) : sendPlain(job));
-    const report = image && job.disk && (await import('./unpack.js')).importReport(image);
-    if (!job.over && jobs.includes(job)) {
-      jobs.splice(jobs.indexOf(job), 1);
-      announce(image, report);
+    const { images, image, upload, digest, staged, shared } = storedJobs().find(({ key }) => key === job.key) ?? job;
+    Object.assign(job, job.fromStore && { images, image, upload, digest, staged, shared, fromStore: false });
+    const made = await (await steps()).finish(job);
+    if (jobs.includes(job)) {
+      endJob(job);
+      await announce(made);
     }
   } catch (error) {
-    if (error.needsFile) {
-      job.state = 'broken';
-    } else if (job.over) {
-      job.state = 'paused'; // or given up, and then it is not shown
-    } else {
-      Object.assign(job, { state: 'failed', error }, error.status === 404 && !job.disk && { upload: null, image: null }); // it ended elsewhere: the next try starts over
-    }
-  } finally {
-    update();
-    done.forEach((f) => f());
-    next();
+    await noteFailure(job, error);
   }
+  update();
+  reread(imageIdsOf(job));
+  runNext();
 }
 
-/** Only the API says when the upload is over, never a guess of the page. */
-async function untilActive(job) {
-  while (jobs.includes(job)) {
-    const image = await call('GET', `/v2/images/${job.image}`);
-    if (image.status === 'active') {
-      return image;
-    }
-    if (image.status === 'queued' || image.status === 'killed') {
-      throw new Failure('The data was sent, but the library did not keep it.', { help: 'Try again.' });
-    }
-    await new Promise((resolve) => setTimeout(resolve, 1000));
-  }
-  return null;
-}
-
-function next() {
-  if (!jobs.some((j) => ['sending', 'comparing', 'checking', 'unpacking'].includes(j.state))) {
-    const job = jobs.find((j) => j.state === 'waiting');
-    if (job) {
-      job.state = 'sending';
-      job.running = run(job);
+function runNext() {
+  for (const job of jobs.filter(({ state }) => state === 'waiting')) {
+    if (job.method || !jobs.some(({ state }) => USES_THE_LINE.includes(state))) {
+      job.state = job.method ? 'importing' : 'sending';
+      job.running = runJob(job);
     }
   }
-}
-
-/** With @unpacking, {disk, allDisks}, the hosts unpack the file. */
-export function startUpload(file, fields, unpacking = {}) {
-  const job = { ...unpacking, file, size: file.size, fields, state: unpacking.disk ? 'matching' : 'waiting', sent: 0 };
-  jobs.push(job);
-  job.disk ? match(job) : next();
   update();
-}
-
-function pauseJob(job) {
-  stopJob(job);
-  job.state = 'paused';
-  update();
-}
-
-async function again(job) {
-  await job.running; // it may still be ending
-  Object.assign(job, { state: 'waiting', error: null, full: null, marks: [], over: false });
-  next();
-  update();
-}
-
-/** The running step ends first, because it may be making an image. */
-async function discardPacked(job) {
-  await job.running;
-  if (job.key && !job.error?.elsewhere) {
-    await import('./export.js').then((m) => m.discard(job)).catch(() => {});
-    remember(job.key, undefined);
-  }
-}
-
-/** What was sent stays if another client uses the upload, or if the image has been completed, perhaps in another tab. */
-async function discardPlain(job) {
-  if (job.error?.foreign) {
-    remember(job.upload, undefined);
-    job.upload = job.image = null;
-  }
-  if (job.upload) {
-    await call('DELETE', `/v1/uploads/${job.upload}`).catch(() => {});
-    remember(job.upload, undefined);
-  }
-  const image = job.image && (await call('GET', `/v2/images/${job.image}`).catch(() => null));
-  if (['active', 'deactivated'].includes(image?.status)) {
-    say(`${job.fields.name} is complete by now, so it was not deleted`);
-  } else if (image) {
-    await call('DELETE', `/v2/images/${job.image}`).catch(() => {});
-  }
-}
-
-/** Takes the job off the page, and deletes what was sent. */
-async function drop(job) {
-  if (jobs.includes(job)) { // it may have ended behind the question
-    jobs.splice(jobs.indexOf(job), 1);
-  }
-  job.dropped = true;
-  stopJob(job);
-  update();
-  await (job.disk ? discardPacked(job) : discardPlain(job));
-  done.forEach((f) => f());
-  update();
-}
-
-async function startOver(job, files) {
-  const file = await fileOf(files);
-  await drop(job);
-  startUpload(file, job.fields, { disk: job.disk, allDisks: job.allDisks });
 }
 
 function stopJob(job) {
@@ -294,20 +160,232 @@ function stopJob(job) {
   job.under?.forEach((u) => u.xhr.abort());
 }
 
-function cancel(job) {
-  if (job.state === 'failed' || job.state === 'waiting') {
-    drop(job);
+export function pauseJob(job) {
+  stopJob(job);
+  job.state = 'paused';
+  update();
+}
+
+export async function resumeJob(job) {
+  await job.running; // it may still be ending
+  if (['broken', 'paused', 'failed'].includes(job.state)) {
+    Object.assign(job, { state: 'waiting', error: null, full: null, marks: [], over: false });
+    runNext();
+  }
+}
+
+/** Takes the job off the page, and deletes what was sent. If that fails, the job comes back with the reason. */
+export async function dropJob(job) {
+  const listed = jobs.includes(job); // it may have ended behind the question
+  unlist(job);
+  stopJob(job);
+  await job.running; // its step may be making an image
+  try {
+    if (!job.error?.elsewhere && (await claim(job))) {
+      await (await steps()).discard(job);
+      endJob(job);
+    }
+  } catch (error) {
+    const message = `What was sent could not be deleted. ${error.message}`;
+    if (listed && session) {
+      jobs.push(Object.assign(job, { state: 'failed', error: reworded(error, message, 'Give up again later.') }));
+    }
+  }
+  await reread(imageIdsOf(job));
+  runNext();
+}
+
+/** Closes the card of a job that is done, or of a failed import, whose image stays. */
+export const closeJob = (job) => (job.key ? endJob(job) : unlist(job));
+
+// ---- files ------------------------------------------------------------------------------------
+
+const choicesOf = (job) => JSON.stringify([job.fields, job.disk, job.allDisks]);
+
+/** The uploads that have stopped, or still lack their file, and which began with the file that has this mark. */
+export const unfinishedWith = (mark) =>
+  jobs.filter(
+    (job) =>
+      (['broken', 'failed', 'paused'].includes(job.state) || !job.file) &&
+      job.mark &&
+      !job.error?.changed &&
+      compareMarks(job.mark, mark) === 'same',
+  );
+
+/** With @unpacking, {disk, allDisks}, the hosts unpack the file. The same file and choices continue an earlier job. */
+export function startUpload(file, mark, fields, unpacking = {}) {
+  const job = newJob({ ...unpacking, file, mark, size: file.size, fields, state: 'waiting' });
+  const earlier = unfinishedWith(mark).find((other) => choicesOf(other) === choicesOf(job));
+  if (earlier) {
+    earlier.file = file;
+    return resumeJob(earlier);
+  }
+  job.keep();
+  jobs.push(job);
+  job.running = claim(job);
+  return Promise.resolve(job.running).then(runNext);
+}
+
+/** Several files are an exported folder. */
+async function oneFileOf(files) {
+  const { asOva, isDescriptor } = await import('./unpack.js');
+  return files.some(isDescriptor) ? asOva(files) : files[0];
+}
+
+export function continueWith(job, file) {
+  Object.assign(job, { file, doubtful: null });
+  return resumeJob(job);
+}
+
+/** A file that may or may not be the job's becomes `doubtful`, and the user decides. */
+export async function chooseAgain(job, files) {
+  Object.assign(job, { error: null, doubtful: null, comparing: true });
+  update();
+  try {
+    const file = await oneFileOf(files);
+    const verdict = await (await steps()).recognize(job, file);
+    if (verdict === 'other') {
+      const which = `${job.mark?.name ?? 'the one'} of ${bytes(job.size)}`;
+      const help = `Choose ${which}, with which the upload began, or give up and start over.`;
+      throw new Failure('This is another file, or it was changed.', { help });
+    }
+    await (verdict === 'same' ? continueWith(job, file) : (job.doubtful = file));
+  } catch (error) {
+    job.error = error;
+  }
+  job.comparing = false;
+  update();
+}
+
+export async function startOver(job, files) {
+  const file = await oneFileOf(files);
+  const mark = await markOf(file);
+  await dropJob(job);
+  await startUpload(file, mark, job.fields, { disk: job.disk, allDisks: job.allDisks });
+}
+
+/** Names the disks of an archive whose import has failed. The file is not sent again if the hosts still have it. */
+export function chooseDisks(job, [disk, ...moreDisks]) {
+  const { [job.disk]: first, ...others } = job.images;
+  Object.assign(job, { disk, moreDisks, allDisks: false, images: { ...others, ...(first && { [disk]: first }) } });
+  job.keep();
+  return resumeJob(job);
+}
+
+// ---- URLs -------------------------------------------------------------------------------------
+
+/** `wanted` is {fields, method, disk, allDisks}. Resolves when the import runs. If it is refused, no image is left. */
+export async function startImport(wanted, signal) {
+  const { beginImport, discard } = await steps();
+  const job = newJob({ ...wanted, state: 'waiting' });
+  await claim(job);
+  try {
+    await beginImport(job, 'first', job, signal);
+  } catch (error) {
+    const refusal = await explained(error);
+    await discard(job).catch((also) =>
+      notify(`The image ${job.fields.name} may be left without data. ${also.message}`),
+    );
+    endJob(job);
+    throw refusal;
+  }
+  if (signal.aborted) {
+    notify(`The import of ${job.fields.name} had begun before you canceled. You can cancel it under Activity.`);
+  }
+  jobs.push(job);
+  runNext();
+  await reread(imageIdsOf(job));
+}
+
+export const importOf = (image) => jobs.find((job) => job.method && imageIdsOf(job).includes(image.id));
+
+/** Imports into the image of a failed import again. `wanted` is {method, disk, allDisks}. */
+export async function correctImport(image, { method, disk, allDisks }, signal) {
+  const { name, disk_format } = image;
+  const earlier = importOf(image);
+  const job = earlier ?? newJob({ images: { first: { id: image.id } }, state: 'failed' });
+  const slot = Object.keys(job.images).find((key) => job.images[key].id === image.id);
+  const chosen = slot === 'first' && { disk, allDisks, fields: { name, disk_format } };
+  const corrected = { ...job, method, ...chosen, keep: () => {} };
+  await (await steps()).beginImport(corrected, slot, { disk }, signal);
+  Object.assign(job, { method }, chosen).keep();
+  if (!earlier) {
+    jobs.push(job);
+  }
+  await Promise.all([resumeJob(job), reread([image.id])]);
+}
+
+// ---- after a reload ---------------------------------------------------------------------------
+
+const imageOrNull = (id) => call('GET', `/v2/images/${id}`, { quiet: true }).catch(unlessGone);
+
+/** The rest of a plain upload of which release 1.1.0 has stored only the name. Returns false if it is over. */
+async function completeOld(job) {
+  const upload = await call('GET', `/v1/uploads/${job.upload}`).catch(unlessGone);
+  const image = upload && (await imageOrNull(upload.image));
+  if (image) {
+    const { name, disk_format, container_format, visibility } = image;
+    const fields = { name, disk_format, container_format, visibility };
+    Object.assign(job, { fields, image: image.id, images: { '': { id: image.id } }, size: upload.size });
+    Object.assign(job, { piece: upload.piece_bytes, chunk: upload.digest_chunk_bytes }).keep();
+  }
+  return !!image;
+}
+
+/** A job that rests must not promise to go on if its images were deleted, or completed by somebody else. */
+async function checkResting(job) {
+  const { state } = job;
+  const images = await each(imageIdsOf(job), imageOrNull);
+  if (!images.length || job.state !== state || !jobs.includes(job)) {
     return;
   }
-  ask({
-    title: `Cancel the upload of ${job.fields.name}?`,
-    text: html`<p>What was sent is deleted${job.allDisks ? ', except for disks that are ready' : ''}. The file on this computer stays as it is.</p>`,
-    yes: 'Cancel the upload',
-    no: 'Keep it',
-    bad: true,
-    run: () => drop(job),
-  });
+  if (!images.some(Boolean) && job.file) {
+    startAfresh(job);
+    Object.assign(job, {
+      state: 'failed',
+      error: new Failure('Its image was deleted.', { help: 'A new try starts over.' }),
+    });
+  } else if (!images.some(Boolean)) {
+    endJob(job);
+    notify(
+      `The ${job.method ? 'import' : 'upload'} of ${job.fields.name} has ended, because its image no longer exists.`,
+    );
+  } else if (job.method && images.every((image) => image && image.status !== 'queued') && !job.error?.lacksSecret) {
+    resumeJob(job);
+  } else if (!job.disk && !job.method && !job.file && hasData(images[0])) {
+    endJob(job);
+  }
 }
+
+async function adopt(stored) {
+  const job = newJob({ ...stored, state: 'broken', fromStore: true });
+  if (!job.size && !job.method && !(await completeOld(job))) {
+    endJob(job);
+  } else if (job.user === session?.user.id && !jobs.some(({ key }) => key === job.key)) {
+    jobs.push(job);
+    await optional(checkResting(job));
+    if (jobs.includes(job) && (job.method || (job.disk && imageIdsOf(job).length))) {
+      await resumeJob(job); // the hosts may have all that they need
+    }
+  }
+}
+
+/** Takes up the stored jobs of this user and project that no tab has, and keeps the cards of resting ones true. */
+export async function reviewJobs() {
+  const locks = (await navigator.locks?.query())?.held.map(({ name }) => name) ?? [];
+  const isMine = ({ user, project }) => user === session?.user.id && (!project || project === session.project?.id);
+  const free = storedJobs().filter((job) => isMine(job) && !locks.includes(job.key));
+  const isFree = (job) => free.some(({ key }) => key === job.key);
+  jobs.filter((job) => job.state === 'broken' && !job.release && !isFree(job)).forEach(unlist); // another tab has it
+  const resting = jobs.filter((job) => ['broken', 'paused'].includes(job.state) || (job.method && job.error));
+  for (const stored of free.filter((job) => !jobs.some(({ key }) => key === job.key))) {
+    await optional(adopt(stored));
+  }
+  await each(resting, (job) => optional(checkResting(job)));
+  update();
+}
+
+// ---- leaving ----------------------------------------------------------------------------------
 
 let reloading = false;
 
@@ -317,111 +395,14 @@ export function reloadPage() {
   location.reload();
 }
 
-addEventListener('beforeunload', (event) => {
-  if (!reloading && jobs.some((j) => j.file && j.state !== 'failed')) {
-    event.preventDefault(); // the browser asks whether to leave
+const needsPage = () => !reloading && jobs.some((job) => job.file && job.state !== 'failed');
+
+guardLeaving(needsPage);
+addEventListener('beforeunload', (event) => needsPage() && event.preventDefault()); // the browser asks whether to leave
+onForget(() => {
+  for (const job of jobs.splice(0)) {
+    stopJob(job);
+    Promise.resolve(job.running).then(() => unclaim(job));
   }
+  forgetSecretUrls();
 });
-onChange(() => {
-  if (!session) {
-    jobs.splice(0).forEach(stopJob);
-  }
-});
-
-// ---- what is shown ----------------------------------------------------------------------------
-
-function rateOf(job) {
-  if (job.state === 'waiting' || job.state === 'paused') {
-    return job.state === 'waiting' ? 'Waits for the one before' : 'Paused; what was sent is kept for a day';
-  }
-  if (job.state === 'matching') {
-    return 'Comparing with an unfinished upload';
-  }
-  if (job.state === 'comparing') {
-    return `Comparing with the file: ${of(job.checked, job.size)}`;
-  }
-  if (job.state === 'checking') {
-    return `Checking${job.checked ? `: ${of(job.checked, job.size)}` : ' and copying to other hosts'}`;
-  }
-  if (job.state === 'unpacking') {
-    return `The hosts are unpacking ${job.step || 'it'}`;
-  }
-  if (job.state === 'sending' && cutOff()) {
-    return 'Waits for the connection; what was sent is kept for a day';
-  }
-  if (job.full) {
-    return 'Waits for room; it goes on by itself';
-  }
-  if (job.still) {
-    return `Waits for the hosts or the network${job.inPieces === false ? '' : '; it goes on by itself'}`;
-  }
-  return job.state === 'sending' && job.rate ? `${bytes(job.rate)}/s, ${span((job.size - job.sent) / job.rate)} left` : '';
-}
-
-const shade = (host) => `h${host % 4}`;
-
-/** A tile stands for its part of the file: whose it is, under way, or still to come. */
-function tile(job, n) {
-  const at = ((n + 0.5) / TILES) * job.size;
-  const piece = Math.floor(at / job.piece);
-  if (!job.at) {
-    return at < job.sent ? 'h0' : '';
-  }
-  const under = job.under.get(piece);
-  if (job.at[piece] !== undefined) {
-    return shade(job.at[piece]);
-  }
-  return !under ? '' : at - piece * job.piece < under.loaded ? shade(under.host) : 'hf';
-}
-
-function strip(job) {
-  const percent = job.size ? Math.floor((job.sent / job.size) * 100) : 100;
-  return html`<div class="strip" role="progressbar" aria-valuenow=${percent} aria-valuemin="0" aria-valuemax="100" aria-label=${`${job.fields.name}: sent`}>
-      ${Array.from({ length: TILES }, (_, n) => html`<i class=${tile(job, n)}></i>`)}
-    </div>
-    <span class="vh" role="status">${job.state === 'sending' ? `${Math.floor(percent / 10) * 10} percent of ${job.fields.name} sent` : job.state === 'checking' ? 'Checking' : ''}</span>`;
-}
-
-/** Which shade is which host, and which addresses take no pieces. */
-function legend(job) {
-  const routes = job.routes?.all ?? [];
-  if (routes.length < 2 || cutOff()) {
-    return nothing;
-  }
-  const name = (route) => health.status?.hosts.find((h) => h.api_url === route.url)?.name ?? new URL(route.url).host;
-  const keyed = routes.filter((r, n) => r.worked || (r.direct && r.answers) || job.at.includes(n) || [...job.under.values()].some((u) => u.host === n));
-  const failing = routes.filter((r) => r.failures && (!r.answers || r.restsUntil > Date.now()));
-  const away = failing.filter((r) => r.worked || r.url === HOME);
-  const hidden = failing.filter((r) => r.direct && !away.includes(r));
-  return html`<div class="f">${keyed.map((r) => html`<span class="key"><i class=${shade(routes.indexOf(r))}></i>${name(r)}</span>`)}<span class="sp"></span>
-    ${away.length ? html`<span>${away.map(name).join(', ')} ${away.length === 1 ? 'does' : 'do'} not answer. ${failing.length < routes.length ? 'The others take the pieces.' : 'It goes on by itself.'}</span>` : nothing}
-    ${hidden.length ? html`<span>This browser does not reach ${hidden.map(name).join(', ')} directly, which can only cost speed.</span>` : nothing}</div>`;
-}
-
-const tooSlow = (job) => new Failure(`The connection ends each time before a piece of ${bytes(job.piece)} has arrived. A proxy probably limits the time of a request.`, { help: 'The page keeps trying. Use a faster line, or ask an administrator to raise that limit.' });
-
-const broken = (job) => html`${problem(job.error)}
-  <p>This upload was interrupted. ${job.disk && !job.upload ? 'Choose' : 'What was sent is kept for a day; choose'} the same file again, ${job.disk ? 'or the same files of a folder, ' : ''}and it goes on.</p>
-  <input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} ?disabled=${job.comparing} @change=${(e) => e.target.files[0] && chooseAgain(job, [...e.target.files])} />
-  <span role="status">${job.comparing ? 'Comparing it with what was sent' : ''}</span>`;
-
-const failed = (job) => html`${problem(job.error)}
-  ${job.error.changed ? html`<input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} @change=${(e) => e.target.files[0] && startOver(job, [...e.target.files])} />` : nothing}`;
-
-const finished = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
-  <div class="marked"><b dir="auto">${job.fields.name}</b> ${outcomeOf(job.flaw)}<span class="sp"></span><button class="btn sm" @click=${() => drop(job)}>Close</button></div>
-  ${job.flaw ? html`<div class="note"><p>${job.flaw}.</p></div>` : nothing}${job.report || nothing}</section>`;
-
-export const uploads = () =>
-  jobs.map(
-    (job) => job.state === 'done' ? finished(job) : html`<section class="card up" aria-label=${`Upload of ${job.fields.name}`}>
-      <div class="t">
-        <b dir="auto">${job.fields.name}</b><span>${job.state === 'broken' ? bytes(job.size) : of(job.sent, job.size)}</span><span class="sp"></span><span class="mut">${rateOf(job)}</span>
-        ${job.state === 'failed' && !job.error.changed ? html`<button class="btn sm" @click=${() => again(job)}>Try again</button>` : nothing}
-        ${job.state === 'paused' ? html`<button class="btn sm" @click=${() => again(job)}>Go on</button>` : nothing}
-        ${job.state === 'sending' && job.at ? html`<button class="btn sm" @click=${() => pauseJob(job)}>Pause</button>` : nothing}
-        <button class="btn sm" @click=${() => cancel(job)}>${job.state === 'failed' || job.state === 'broken' ? 'Give up' : 'Cancel'}</button>
-      </div>
-      ${job.state === 'failed' ? failed(job) : job.state === 'broken' ? broken(job) : html`${job.state === 'sending' ? problem(job.full ?? (job.lanes?.stuck && tooSlow(job))) : nothing}${strip(job)}${legend(job)}`}
-    </section>`,
-  );

@@ -1,15 +1,23 @@
 // Users of the embedded identity service, their roles and their passwords.
-import { Failure, IDENTITY, call, directory, every, frozen, logIn, projectName, readDirectory, session } from './api.js';
-import { ask, attempt, bones, count, fail, html, labelled, menu, nothing, open, options, problem, say, update } from './ui.js';
+import { IDENTITY, call, changeIdentity, frozen } from './api.js';
+import { ask, attempt, open, workIn } from './dialog.js';
+import { directory, projectName, readDirectory } from './directory.js';
+import { Failure, ifTaken, reworded } from './failure.js';
+import { logIn } from './login.js';
+import { place, searchFor } from './place.js';
+import { hasAdminRole, onForget, session } from './session.js';
+import {
+  bones, html, labelled, menu, note, nothing, notify, options, problem, say, smallButton, update,
+} from './ui.js';
+import { count } from './words.js';
+import { every, optional } from './work.js';
 
 const ROWS = 200; // the search finds the others
-const PATIENCE = 20000; // ms; these calls have no Idempotency-Key, so a slow one must not go to a second host
 
-const now = { users: null, roles: [], grants: [], error: null, search: '' };
+const now = { users: null, roles: [], grants: [], error: null };
 let stop_ = () => {};
 
-/** A change in the identity service. */
-export const change = (method, path, body) => call(method, IDENTITY + path, { body, ms: PATIENCE });
+onForget(() => (now.users = null));
 
 async function refresh() {
   const list = async (name) => (await call('GET', `${IDENTITY}/${name}`))[name];
@@ -51,14 +59,15 @@ export function changePassword() {
     title: 'Change your password',
     text: html`${labelled('Current password', html`<input name="current" type="password" required autofocus autocomplete="current-password" />`)}${passwordFields('New password')}`,
     yes: 'Change password',
-    run: async (typed) => {
+    run: async (typed, signal) => {
       const password = passwordOf(typed);
       await call('GET', '/v1/rights'); // renews a login that has ended, so that a 401 below is about the password
-      await call('POST', `${IDENTITY}/users/${user.id}/password`, { body: { user: { password, original_password: typed.current } }, quiet: true, ms: PATIENCE }).catch((error) => {
+      await call('POST', `${IDENTITY}/users/${user.id}/password`, { body: { user: { password, original_password: typed.current } }, quiet: true, ms: 20000, signal }).catch((error) => {
         throw error.status === 401 ? new Failure('The current password is wrong.') : error;
       });
-      await logIn({ user: user.name, password, domain: user.domain.name, project: project?.id }).catch(() => {}); // then the page asks for a login
       say('Your password is changed');
+      const again = { user: user.name, password, domain: user.domain.name, project: project?.id };
+      await logIn(again).catch((error) => notify(`Your password is changed. Log in with the new one. ${error.message}`));
     },
   });
 }
@@ -68,7 +77,7 @@ const setPassword = (user) =>
     title: `Set the password of ${user.name}`,
     text: html`<p>This ends all logins of the user.</p>${passwordFields('New password', true)}`,
     yes: 'Set password',
-    run: (typed) => change('PATCH', `/users/${user.id}`, { user: { password: passwordOf(typed) } }).then(() => say('The password is set')),
+    run: (typed, signal) => changeIdentity('PATCH', `/users/${user.id}`, { user: { password: passwordOf(typed) } }, signal).then(() => say('The password is set')),
   });
 
 // ---- roles ------------------------------------------------------------------------------------
@@ -78,15 +87,15 @@ const roleName = (g) => now.roles.find((r) => r.id === g.role.id)?.name ?? g.rol
 const grantText = (g) => `${roleName(g)} on ${g.scope.project ? projectName(g.scope.project.id) : g.scope.domain ? `domain ${g.scope.domain.id}` : 'the system'}`;
 const scopePath = ({ project, domain }) => (project ? `/projects/${project.id}` : domain ? `/domains/${domain.id}` : '/system');
 
-const grant = (user, typed) => change('PUT', `/projects/${typed.project}/users/${user.id}/roles/${typed.role}`);
-const revoke = (g) => change('DELETE', `${scopePath(g.scope)}/users/${g.user.id}/roles/${g.role.id}`);
+const grant = (user, typed, signal) =>
+  changeIdentity('PUT', `/projects/${typed.project}/users/${user.id}/roles/${typed.role}`, undefined, signal);
 /** Administrators cannot lock themselves out here. */
-const mayRevoke = (g) => !isMe(g.user) || roleName(g) !== 'admin';
+const mayRevoke = (g) => !isMe(g.user) || !hasAdminRole([roleName(g)]);
 
 /** Names are unique within a domain only. */
 const fullName = (record) => (record.domain_id === 'default' ? record.name : `${record.name} (domain ${record.domain_id})`);
 
-const grantFields = () => html`${labelled('Project', html`<select name="project" required>${options([['', 'Choose…'], ...[...directory.projects.values()].map((p) => [p.id, fullName(p)])], '')}</select>`)}
+const grantFields = () => html`${labelled('Project', html`<select name="project" required>${options([['', 'Choose…'], ...[...directory.projects.values()].map((p) => [p.id, p.label])], '')}</select>`)}
   ${labelled('Role', html`<select name="role">${options(now.roles.map((r) => [r.id, r.name]), now.roles.find((r) => r.name === 'member')?.id)}</select>`)}`;
 
 const ROLES_HINT = html`<p class="mut">A reader sees the project’s images, and a member also changes them. An admin controls all projects and hosts.</p>`;
@@ -94,15 +103,13 @@ const ROLES_HINT = html`<p class="mut">A reader sees the project’s images, and
 function roles(user) {
   const form = { error: null };
   const fields = grantFields(); // made once, so that a refresh leaves the choice alone
-  const run = (work) => {
-    form.error = null;
-    work.then(refresh, (error) => fail(form, error));
-  };
   const submit = (event) => {
+    const typed = Object.fromEntries(new FormData(event.target));
     event.preventDefault();
-    run(grant(user, Object.fromEntries(new FormData(event.target))));
+    workIn(form, (signal) => grant(user, typed, signal).finally(refresh));
   };
-  const row = (g) => html`<div class="item"><span>${grantText(g)}</span>${mayRevoke(g) ? html`<button class="btn sm" aria-label=${`Revoke ${grantText(g)}`} @click=${() => run(revoke(g))}>Revoke</button>` : nothing}</div>`;
+  const revoke = (g) => smallButton('Revoke…', () => askAbout(LOSSES.revoke, user, g), `Revoke ${grantText(g)}`);
+  const row = (g) => html`<div class="item"><span>${grantText(g)}</span>${mayRevoke(g) ? revoke(g) : nothing}</div>`;
   open(
     (close) => html`<header><h1>Roles of ${user.name}</h1></header>
       <div class="in">${problem(form.error)}<form class="inline" @submit=${submit}>${fields}<button class="btn pri">Grant</button></form>${ROLES_HINT}${grantsOf(user).map(row)}</div>
@@ -113,11 +120,18 @@ function roles(user) {
 
 // ---- users ------------------------------------------------------------------------------------
 
-async function createWithRole(typed) {
-  const { user } = await change('POST', '/users', { user: { name: typed.name.trim(), password: passwordOf(typed), default_project_id: typed.project } });
-  await grant(user, typed)
-    .catch((error) => Promise.reject(Object.assign(error, { help: 'The user was created without a role. Grant it under “Roles”.' })))
-    .finally(refresh);
+/** The role follows although the dialog may be closed by then, because a user without one cannot log in. */
+async function createWithRole(typed, signal) {
+  const wanted = { name: typed.name.trim(), password: passwordOf(typed), default_project_id: typed.project };
+  const lacking = (how) => `The user ${how} created without a role. Look at the list, and grant it under “Roles”.`;
+  try {
+    const { user } = await changeIdentity('POST', '/users', { user: wanted }, signal)
+      .catch(ifTaken('user', wanted.name))
+      .catch((error) => Promise.reject(error.outcomeUnknown ? reworded(error, error.message, lacking('may have been')) : error));
+    await grant(user, typed).catch((error) => Promise.reject(reworded(error, error.message, lacking('was'))));
+  } finally {
+    await refresh();
+  }
 }
 
 const create = () =>
@@ -128,19 +142,56 @@ const create = () =>
     run: createWithRole,
   });
 
-const remove = (user) =>
-  ask({
-    title: `Delete user ${user.name}?`,
-    text: html`<p>The user’s logins and application credentials stop working. Images belong to projects, and stay.</p>`,
+/** The changes that delete application credentials for good: their question, which credentials, and the call. */
+const LOSSES = {
+  disable: {
+    title: (user) => `Disable user ${user.name}?`,
+    text: 'The user’s logins end, and all of the user’s application credentials are deleted. Enabling the user does not bring them back.',
+    yes: 'Disable',
+    takes: () => true,
+    call: (user, g, signal) => changeIdentity('PATCH', `/users/${user.id}`, { user: { enabled: false } }, signal),
+  },
+  remove: {
+    title: (user) => `Delete user ${user.name}?`,
+    text: 'The user’s logins and application credentials stop working. Images belong to projects, and stay.',
     yes: 'Delete',
-    bad: true,
-    run: () => change('DELETE', `/users/${user.id}`).then(refresh),
-  });
+    takes: () => true,
+    call: (user, g, signal) => changeIdentity('DELETE', `/users/${user.id}`, undefined, signal),
+  },
+  revoke: {
+    title: (user, g) => `Revoke ${grantText(g)} from ${user.name}?`,
+    text: 'All application credentials that the user has for that project are deleted. Granting the role again does not bring them back.',
+    yes: 'Revoke',
+    takes: (credential, g) => credential.project_id === g.scope.project?.id,
+    call: (user, g, signal) => changeIdentity('DELETE', `${scopePath(g.scope)}/users/${user.id}/roles/${g.role.id}`, undefined, signal),
+  },
+};
 
-const toggle = (user) => attempt(() => change('PATCH', `/users/${user.id}`, { user: { enabled: !user.enabled } }).then(refresh));
+/** `g` is the grant, if the change is about one. The question can be answered when it has named what is lost. */
+function askAbout(loss, user, g) {
+  let named = null;
+  optional(call('GET', `${IDENTITY}/users/${user.id}/application_credentials`)).then((reply) => {
+    const names = reply?.application_credentials.filter((c) => loss.takes(c, g)).map((c) => c.name);
+    const text = names?.length ? `These are lost: ${names.join(', ')}.` : 'The page could not read which they are.';
+    named = names?.length === 0 ? html`<p class="mut">There are none at present.</p>` : note(text);
+    update();
+  });
+  ask({
+    title: loss.title(user, g),
+    text: () => html`<p>${loss.text}</p>${named ?? html`<p class="mut">Reading the credentials…</p>`}`,
+    yes: loss.yes,
+    bad: true,
+    ready: () => !!named,
+    run: (values, signal) => loss.call(user, g, signal).finally(refresh),
+  });
+}
+
+const enable = (user) => attempt(() => changeIdentity('PATCH', `/users/${user.id}`, { user: { enabled: true } }).finally(refresh));
 
 const actions = (user) => [
-  ...(isMe(user) ? [['Change password…', changePassword]] : [['Set password…', () => setPassword(user)], [user.enabled ? 'Disable' : 'Enable', () => toggle(user)], ['Delete…', () => remove(user)]]),
+  isMe(user) ? ['Change password…', changePassword] : ['Set password…', () => setPassword(user)],
+  !isMe(user) && (user.enabled ? ['Disable…', () => askAbout(LOSSES.disable, user)] : ['Enable', () => enable(user)]),
+  !isMe(user) && ['Delete…', () => askAbout(LOSSES.remove, user)],
   ['Application credentials…', () => import('./credentials.js').then((m) => m.credentials(user))],
 ];
 
@@ -152,10 +203,11 @@ const row = (user) => html`<tr>
 </tr>`;
 
 export function view() {
-  const found = now.users?.filter((u) => u.name.toLowerCase().includes(now.search.trim().toLowerCase()));
+  const { q = '' } = place.params;
+  const found = now.users?.filter((u) => u.name.toLowerCase().includes(q.trim().toLowerCase()));
   return html`<div class="hd"><h1>Users</h1><span class="sp"></span>${found && !frozen() ? html`<button class="btn pri" @click=${create}>New user</button>` : nothing}</div>
     ${now.error?.status || !found ? problem(now.error, refresh) : nothing}
-    <div class="flt"><label class="find"><input type="search" aria-label="Search users" placeholder="Name" .value=${now.search} @input=${(e) => ((now.search = e.target.value), update())} /></label></div>
+    <div class="flt"><label class="find"><input type="search" aria-label="Search users" placeholder="Name" .value=${q} @input=${searchFor} /></label></div>
     <div class="wrap"><table class="stack">
       <thead><tr><th>User</th><th>State</th><th>Roles</th><td></td></tr></thead>
       <tbody>${found?.slice(0, ROWS).map(row) ?? bones(3, ['w3', 'w2', 'w3', 'w1'])}</tbody>

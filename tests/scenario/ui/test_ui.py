@@ -213,6 +213,9 @@ def flow_url(me, port, name):
     import_url(me.page, f"http://127.0.0.1:{port}/missing.raw", f"{name}-misspelt")
     me.sees("Correct it, and try again.", 30)
     me.picture("url-failed")
+    me.check("no dialog opens by itself", me.page.js("!document.querySelector('dialog')"))
+    me.click("Retry import", ".up")
+    me.page.wait("!!document.querySelector('dialog [name=url]')")
     me.check("what was typed is still there", me.page.js("document.querySelector('dialog [name=name]').value") == f"{name}-misspelt")
     import_url(me.page, f"http://127.0.0.1:{port}/good.raw", name)
     me.sees(f"{name} is ready", 40)
@@ -266,12 +269,13 @@ def flow_late_failure(me):
     page.js("""(() => {
       const real = window.fetch;
       const late = () => new Promise((done) => setTimeout(done, 3000)).then(() => new Response('{"error": {"message": "it is in use"}}', {status: 409}));
-      window.fetch = (url, init) => (init?.method === 'DELETE' ? late() : real(url, init));
+      window.fetch = (url, init) => (init?.method === 'DELETE' ? ((window.begun = true), late()) : real(url, init));
       window.mend = () => void (window.fetch = real);
     })()""")
     page.press("Delete…")
     me.sees("The data is lost on all hosts")
     page.press("Delete")
+    me.check("the deletion begins", page.wait("window.begun"))
     page.key("Escape")
     me.check("the question is gone at once", page.wait("!document.querySelector('dialog')", 1))
     me.check("the page shows its failure all the same", page.wait("document.querySelector('dialog')?.innerText.includes('it is in use')"))
@@ -370,6 +374,8 @@ def flow_rest(me):
     page.press("Drain host3")
     me.sees("host3 may be switched off", 60)
     me.picture("drained")
+    me.sees("systemctl disable --now tesserad")
+    me.check("its removal is not offered while it runs", "Remove host3" not in page.text())
     page.press("Use it again")
     me.sees("To drain it")
     page.press("Close")
@@ -377,6 +383,7 @@ def flow_rest(me):
     page.press("Maintenance…")
     page.press("Begin maintenance")
     me.sees("In maintenance")
+    me.sees("host2 may be stopped.", 60)
     me.picture("maintenance")
     page.press("Drain host3")
     me.sees("The drain cannot end until these hosts are up and not in maintenance: host2.")
@@ -464,7 +471,7 @@ def flow_cli(b, cluster, results, folder):
     me.page.press("Import with CLI")
     text = me.page.wait("document.getElementById('cli-login')?.textContent.includes('OS_CACERT') && document.getElementById('cli-login').textContent")
     me.picture("cli")
-    quoted = me.page.js(f"import(document.querySelector('script').src.replace('app.js', 'add.js')).then(m => m.sh({json.dumps(ODD_TEXT)}))")
+    quoted = me.page.js(f"import(document.querySelector('script').src.replace('app.js', 'shell.js')).then(m => m.sh({json.dumps(ODD_TEXT)}))")
     for shell in ("bash", "zsh"):
         back = subprocess.run([shell, "-c", f"printf %s {quoted}"], stdout=subprocess.PIPE, check=False).stdout.decode()
         me.results.equal(f"an odd text in {shell}", back, ODD_TEXT)
@@ -696,6 +703,8 @@ def flow_logout(b, cluster, results, port):
     page.js("performance.clearResourceTimings()")
     time.sleep(4)
     results.equal("the page asks for nothing after a logout", page.js("performance.getEntriesByType('resource').map((e) => e.name).filter((n) => n.includes('/v2/'))"), [])
+    me.log_in_as("admin")
+    me.sees("left alone is ready", 60)
     page.complaints = [c for c in page.complaints if "40" not in c]  # what was asked for in that moment
     me.close()
     with lib.Client(cluster, "host1") as client:

@@ -1,5 +1,5 @@
 """The page says "ready" only if the image has exactly the file: after a reload with nearly the same file, when the file changes
-unnoticed by the browser, and when another client replaces a piece, also on hosts that know no digests."""
+unnoticed by the browser, and when another client replaces a piece."""
 import json
 import os
 import sys
@@ -12,15 +12,13 @@ from lib.ui_person import Person, image_named
 from lib.ui_uploads import upload
 
 LONG_ONLY = True
-# A request waits while `hold` names it. With `old` the host neither gets nor shows a digest.
+# A request waits while `hold` names it.
 HOOKS = """(() => {
   const wait = async (what) => { while (window.hold === what) { window.held = what; await new Promise((r) => setTimeout(r, 50)); } };
   const fetch = window.fetch;
   window.fetch = async (url, init) => {
-    const seal = url.endsWith('/seal');
-    await wait(seal && 'seal');
-    const reply = await fetch(url, seal && window.old ? { ...init, body: '{}' } : init);
-    return window.old && url.includes('/v1/uploads') && reply.status !== 204 ? new Response((await reply.text()).replace('"digest"', '"unknown"'), reply) : reply;
+    await wait(url.endsWith('/seal') && 'seal');
+    return fetch(url, init);
   };
   const send = XMLHttpRequest.prototype.send;
   XMLHttpRequest.prototype.send = function (body) { wait(body.size < 1000 && 'last piece').then(() => send.call(this, body)); };
@@ -106,11 +104,6 @@ def run(cluster, results):
         changed_unnoticed(me, site)
         replaced(me, site, "replaced")
         results.equal("that image got no data, and stays for the other client", image_named(cluster, "replaced")["status"], "queued")
-        me.page.js("window.old = true")
-        replaced(me, site, "older")
-        path = site.named_file("readback")
-        upload(me.page, path, "readback")
-        is_ready(me, "readback", path)
         me.page.complaints.clear()  # the refused seal
         me.close()
 

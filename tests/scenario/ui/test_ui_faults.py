@@ -24,7 +24,7 @@ class FileShare(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(200)
         self.end_headers()
-        self.wfile.write(b"<!DOCTYPE html><html><body>Download this file?</body></html>")
+        self.wfile.write(b"Log in to download this file.\n" * 40)
 
 
 class Tenant:
@@ -104,7 +104,7 @@ def web_page(tenant):
     me.page.wait("!!document.querySelector('dialog [name=url]')", 60)
     me.page.fill("URL", f"http://127.0.0.1:{tenant.cluster.settings['import_ports']}/win.iso?dl=0")
     me.click("Import", "dialog footer")
-    me.check("an imported web page stays above the list as what it is", me.page.wait("document.querySelector('.done')?.innerText.includes('an HTML page')", 60))
+    me.check("an imported text stays above the list as what it is", me.page.wait("document.querySelector('.done')?.innerText.includes('text')", 60))
     me.check("and is not called ready", "is ready" not in me.page.text())
     me.picture("faults-web-page", narrow=True)
     me.click("Close", ".done")

@@ -28,6 +28,23 @@ def check_operator(me, keystone, projects):
     me.page.close()
 
 
+def check_names(cluster, keystone, results):
+    """A member learns the names of the own projects, and of one that shares an image. An administrator learns all."""
+    keystone.grant(keystone.user("gus", "gus-pw"), keystone.project("gamma"), "member")
+    alice, gus, olga = (keystone.login(user, f"{user}-pw", project)[0] for user, project in (("alice", "beta"), ("gus", "gamma"), ("olga", "alpha")))
+    with lib.Client(cluster, "host1") as client:
+        def names(token, query=""):
+            reply = client.call("GET", f"/v1/project-names{query}", token=token)
+            return {f"{p['domain_name']}/{p['name']}" for p in reply.json()["projects"]} if reply.status == 200 else reply.status
+
+        shared, community = (client.call("POST", "/v2/images", {"visibility": kind}, token=gus).json()["id"] for kind in ("shared", "community"))
+        results.equal("a member's names", names(alice), {"Default/alpha", "Default/beta"})
+        results.check("an administrator's names", "Default/gamma" in names(olga))
+        results.equal("no owner of an image that is unseen, or not shared", [names(alice, f"?image={image}") for image in (shared, community)], [404, 403])
+        client.call("POST", f"/v2/images/{shared}/members", {"member": keystone.project("beta")}, token=gus)
+        results.equal("the owner of an offer", names(alice, f"?image={shared}"), {"Default/gamma"})
+
+
 def run(cluster, results, keystone):
     projects = {name: keystone.project(name) for name in ("alpha", "beta")}
     user = keystone.user("alice", "alice-pw")
@@ -61,6 +78,7 @@ def run(cluster, results, keystone):
             gone = lib.wait_until(lambda: client.call("GET", "/identity/v3/auth/tokens", token=token, headers={"X-Subject-Token": token}).status in (401, 404), 10)
         me.check("the logout revokes the token", gone)
         check_operator(Person(b, cluster, results), keystone, projects)
+        check_names(cluster, keystone, results)
         keystone.pause()
         began = time.monotonic()
         me.log_in("alice", "alice-pw")

@@ -89,6 +89,8 @@ def imports(me, folder, source):
             page.key("Enter")
             me.sees("Correct it, and try again.", 60)
             me.check("the error has the file's checksum", digest in page.text())
+            me.click("Retry import", ".up")
+            page.wait("!!document.querySelector('dialog [name=url]')")
             me.picture("url-checksum", narrow=True)
         page.fill("Checksum", checksum)
         page.key("Enter")

@@ -1,0 +1,71 @@
+// The dialog with commands to copy.
+import { call } from './api.js';
+import { open } from './dialog.js';
+import { directory } from './directory.js';
+import { session } from './session.js';
+import { CA_FILE, psLogin, shLogin } from './shell.js';
+import { copyButton, html, nothing, saveFrom, update } from './ui.js';
+import { optional } from './work.js';
+
+const cli = { ca: null, tool: 'openstack' };
+
+const create = (more) => `openstack image create --progress --private ${more}\n  --disk-format qcow2 --file `;
+
+/** For each tool: its login, and what stands before the file and before the name. All make a private image. */
+const TOOLS = {
+  openstack: [shLogin, create('\\'), ' '],
+  tessera: [shLogin, 'tessera image upload --private ', ' --name '],
+  PowerShell: [psLogin, create('`'), ' '],
+};
+
+const trust = () => (!cli.ca ? '' : directory.embedded ? 'alone' : 'joined');
+
+/** Browsers add ".txt" to the name of a text. */
+function save(name, data) {
+  const url = URL.createObjectURL(new Blob([data], { type: 'application/octet-stream' }));
+  saveFrom(url, name);
+  setTimeout(() => URL.revokeObjectURL(url), 10000);
+}
+
+const toolButton = (tool) =>
+  html`<button aria-pressed=${cli.tool === tool} @click=${() => ((cli.tool = tool), update())}>${tool}</button>`;
+
+function importCommand([, before, between]) {
+  const [file, name] = ['image.qcow2', 'my-image'];
+  return html`<div class="lab">Import the image<span class="sp"></span>
+      ${copyButton(`${before}${file}${between}${name}\n`, 'import')}</div>
+    <pre id="cli-import">${before}<em>${file}</em>${between}<em>${name}</em></pre>`;
+}
+
+const CA_ADVICE = {
+  alone: `Download ${CA_FILE} first.`,
+  joined: `Download ${CA_FILE} first. These lines join it with the CAs that your computer already trusts.`,
+};
+
+function dialog(adds, close) {
+  const login = TOOLS[cli.tool][0](session, trust());
+  const openrc = () => save('openrc', `${shLogin(session, trust()).join('\n')}\n`);
+  return html`<header>
+      <h1>${adds ? 'Import with CLI' : 'Log in with CLI'}</h1><span class="sp"></span>
+      <div class="seg" role="group" aria-label="Command">${Object.keys(TOOLS).map(toolButton)}</div>
+    </header>
+    <div class="in">
+      ${trust() ? html`<p>${CA_ADVICE[trust()]}</p>` : nothing}
+      <div class="lab">Log in as ${session.user.name}${session.project ? ` to ${session.project.name}` : ''}
+        <span class="sp"></span>${copyButton(() => `${login.join('\n')}\n`, 'login')}</div>
+      <pre id="cli-login">${`${login.slice(0, -1).join('\n')}\n`}<mark>${login.at(-1)}</mark></pre>
+      ${adds ? importCommand(TOOLS[cli.tool]) : nothing}
+    </div>
+    <footer>
+      <button class="btn" @click=${openrc}>Download openrc</button>
+      ${cli.ca ? html`<button class="btn" @click=${() => save(CA_FILE, cli.ca)}>Download ${CA_FILE}</button>` : nothing}
+      <span class="sp"></span><button class="btn pri" @click=${close}>Done</button>
+    </footer>`;
+}
+
+/** `adds`: whether the user may add images, not only see them. */
+export function openCli(adds = true) {
+  // Where the certificate is the operator's own, clients trust it without our help.
+  optional(call('GET', '/ui/ca.pem', { token: null, quiet: true }), cli.ca).then((text) => ((cli.ca = text), update()));
+  open((close) => dialog(adds, close), { wide: true });
+}

@@ -1,0 +1,124 @@
+// Dialogs. Each owns its work through one abort signal, which Cancel, Escape and leaving the screen all raise.
+import { onForget, session } from './session.js';
+import { breakable, html, mount, nothing, problem, rememberFocus, render, unmount, update } from './ui.js';
+import { Stopped } from './work.js';
+
+const withPage = new Set(); // closes each dialog that belongs to its page
+
+/** Dialogs go with the page on which they were opened. */
+export const closeDialogs = () => withPage.forEach((close) => close());
+onForget(closeDialogs);
+
+/**
+ * Opens a dialog that draws view(close), and returns close. Only its buttons and Esc end it, never a click beside it;
+ * the focus then returns to where it was. `form` is what it shows, and gets the dialog's `signal`.
+ */
+export function open(view, { wide = false, fixed = false, closed = () => {}, form = {} } = {}) {
+  const element = document.createElement('dialog');
+  const work = new AbortController();
+  const restoreFocus = rememberFocus();
+  const close = () => {
+    work.abort(); // at once, because the event comes later
+    unmount(element); // what it shows may be gone
+    element.close();
+  };
+  form.signal = work.signal;
+  element.className = wide ? 'wide' : '';
+  element.addEventListener('cancel', (event) => (fixed ? event.preventDefault() : work.abort()));
+  if (!fixed) {
+    withPage.add(close);
+  }
+  element.addEventListener('close', () => {
+    close();
+    withPage.delete(close);
+    element.remove();
+    restoreFocus();
+    closed();
+    update();
+  });
+  const draw = () => view(close);
+  mount(element, draw);
+  document.body.append(element);
+  render(draw(), element);
+  const title = element.querySelector('h1');
+  if (title) {
+    title.id = `t${Math.random().toString(36).slice(2)}`;
+    element.setAttribute('aria-labelledby', title.id);
+  }
+  element.showModal();
+  return close;
+}
+
+/** A dialog that asks nothing. Its `title`, body() and buttons(close) are drawn anew with each update. */
+export function show(title, body, { last = 'Close', buttons = () => nothing, ...options } = {}) {
+  const view = (close) => html`<header><h1>${breakable(typeof title === 'function' ? title() : title)}</h1></header>
+    <div class="in">${problem(options.form?.error)}${body()}</div>
+    <footer>${buttons(close)}<span class="sp"></span><button class="btn" @click=${close}>${last}</button></footer>`;
+  return open(view, options);
+}
+
+/** After a logout, the next person at this browser is not told. */
+export const notDone = (error) => session && !(error instanceof Stopped) && show('Not done', () => problem(error));
+
+/** The work of a dialog failed: the dialog says it, or another one when it was closed meanwhile. */
+export function fail(form, error) {
+  form.error = error;
+  if (form.signal?.aborted) {
+    notDone(error);
+  }
+  update();
+}
+
+/** Runs work(signal) of an open dialog, which is `busy` meanwhile. Returns whether it has succeeded. */
+export async function workIn(form, work) {
+  Object.assign(form, { busy: true, error: null });
+  update();
+  try {
+    await work(form.signal);
+    return true;
+  } catch (error) {
+    fail(form, error);
+    return false;
+  } finally {
+    form.busy = false;
+    update();
+  }
+}
+
+/**
+ * A question whose answer does something: stays open, with the reason, when that fails. With `bad` the answer
+ * destroys something, so the focus is on the other one: a stray Enter changes nothing. run(values, signal) gets the
+ * values of the fields in `text` by their names. Unless ready() is true, the answer cannot be given. With `fill`,
+ * the first field gets the focus.
+ */
+export function ask({ title, text, yes, no = 'Cancel', bad = false, run, ready = () => true, form = {}, fill }) {
+  const draw = (close) => {
+    const go = async (event) => {
+      event.preventDefault();
+      const values = Object.fromEntries(new FormData(event.target));
+      if (!form.busy && (await workIn(form, (signal) => run(values, signal)))) {
+        close();
+      }
+    };
+    return html`<form @submit=${go}>
+      <header><h1>${breakable(title)}</h1></header>
+      <div class="in">${problem(form.error)}${typeof text === 'function' ? text() : text}</div>
+      <footer>
+        <span class="sp mut" role="status">${(form.busy && form.progress) || nothing}</span>
+        <button type="button" class="btn" ?autofocus=${bad} @click=${close}>${no}</button>
+        <button class=${`btn ${bad ? 'bad' : 'pri'}`} ?disabled=${form.busy || !ready()}
+          ?autofocus=${!bad && !fill}>${yes}</button>
+      </footer>
+    </form>`;
+  };
+  return open(draw, { form });
+}
+
+/** Runs a change that asks nothing; a refusal is shown. */
+export async function attempt(run) {
+  try {
+    await run();
+  } catch (error) {
+    notDone(error);
+  }
+}

@@ -1,0 +1,213 @@
+// The cards of uploads and imports, above the list.
+import { ACTIONS, perform } from './actions.js';
+import { HOME, cutOff, lost, stale } from './api.js';
+import { ask, attempt } from './dialog.js';
+import { Failure } from './failure.js';
+import { health } from './status.js';
+import { html, labelled, note, nothing, problem, smallButton } from './ui.js';
+import {
+  chooseAgain, chooseDisks, closeJob, continueWith, dropJob, jobs, outcomeOf, pauseJob, resumeJob, startOver,
+} from './upload.js';
+import { bytes, of, span } from './words.js';
+
+const TILES = 120;
+
+function rateOf(job) {
+  const { answer, reason } = health.service?.upload ?? {};
+  const resting = { waiting: 'Waits for the one before', paused: 'Paused; what was sent is kept for a day' }[job.state];
+  if (resting || ['broken', 'failed'].includes(job.state)) {
+    return resting ?? '';
+  }
+  if (job.state === 'comparing') {
+    return `Comparing with the file: ${of(job.checked, job.size)}`;
+  }
+  if (job.state === 'sending' && cutOff()) {
+    return 'Waits for the connection; what was sent is kept for a day';
+  }
+  if (job.full) {
+    return 'Waits for room; it goes on by itself';
+  }
+  if (!lost && (stale || answer === 'no') && (job.state !== 'sending' || !job.rate)) {
+    return `Waits, because ${stale ? 'the hosts have no quorum' : reason}; it goes on by itself`;
+  }
+  if (job.state === 'checking') {
+    return `Checking${job.checked ? `: ${of(job.checked, job.size)}` : ' and copying to other hosts'}`;
+  }
+  if (job.state === 'unpacking') {
+    return `The hosts are unpacking ${job.step || 'it'}`;
+  }
+  if (job.still) {
+    return 'Waits for the hosts or the network; it goes on by itself';
+  }
+  return job.rate ? `${bytes(job.rate)}/s, ${span((job.size - job.sent) / job.rate)} left` : '';
+}
+
+const shade = (host) => `h${host % 4}`;
+
+/** A tile stands for its part of the file: whose it is, under way, or still to come. */
+function tile(job, n) {
+  const at = ((n + 0.5) / TILES) * job.size;
+  const piece = Math.floor(at / job.piece);
+  if (!job.at) {
+    return at < job.sent ? 'h0' : '';
+  }
+  const under = job.under.get(piece);
+  if (job.at[piece] !== undefined) {
+    return shade(job.at[piece]);
+  }
+  return !under ? '' : at - piece * job.piece < under.loaded ? shade(under.host) : 'hf';
+}
+
+function strip(job) {
+  const percent = job.size ? Math.floor((job.sent / job.size) * 100) : 100;
+  const spoken = {
+    sending: `${Math.floor(percent / 10) * 10} percent of ${job.fields.name} sent`,
+    checking: 'Checking',
+  };
+  return html`<div class="strip" role="progressbar" aria-valuenow=${percent} aria-valuemin="0" aria-valuemax="100"
+      aria-label=${`${job.fields.name}: sent`}>
+      ${Array.from({ length: TILES }, (_, n) => html`<i class=${tile(job, n)}></i>`)}
+    </div>
+    <span class="vh" role="status">${spoken[job.state] ?? ''}</span>`;
+}
+
+/** Which shade is which host, and which addresses take no pieces. */
+function legend(job) {
+  const routes = job.routes?.all ?? [];
+  if (routes.length < 2 || cutOff()) {
+    return nothing;
+  }
+  const name = (route) => health.status?.hosts.find((h) => h.api_url === route.url)?.name ?? new URL(route.url).host;
+  const keyed = routes.filter(
+    (r, n) =>
+      r.worked || (r.direct && r.answers) || job.at.includes(n) || [...job.under.values()].some((u) => u.host === n),
+  );
+  const failing = routes.filter((r) => r.failures && (!r.answers || r.restsUntil > Date.now()));
+  const away = failing.filter((r) => r.worked || r.url === HOME);
+  const hidden = failing.filter((r) => r.direct && !away.includes(r));
+  const names = (some) => some.map(name).join(', ');
+  const key = (route) => html`<span class="key"><i class=${shade(routes.indexOf(route))}></i>${name(route)}</span>`;
+  const then = failing.length < routes.length ? 'The others take the pieces.' : 'It goes on by itself.';
+  const remarks = [
+    away.length && `${names(away)} ${away.length === 1 ? 'does' : 'do'} not answer. ${then}`,
+    hidden.length && `This browser does not reach ${names(hidden)} directly, which can only cost speed.`,
+  ];
+  return html`<div class="f">${keyed.map(key)}<span class="sp"></span>
+    ${remarks.filter(Boolean).map((text) => html`<span>${text}</span>`)}</div>`;
+}
+
+const tooSlow = (job) =>
+  new Failure(
+    `The connection ends each time before a piece of ${bytes(job.piece)} has arrived. ` +
+      'A proxy probably limits the time of a request.',
+    { help: 'The page keeps trying. Use a faster line, or ask an administrator to raise that limit.' },
+  );
+
+const fileField = (job, take) =>
+  html`<input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} ?disabled=${job.comparing}
+    @change=${({ target: { files } }) => files[0] && attempt(() => take(job, [...files]))} />`;
+
+function brokenCard(job) {
+  const what = job.upload ? 'What was sent is kept for a day; choose' : 'Choose';
+  const file = `the same file again${job.mark ? ` (${job.mark.name})` : ''}`;
+  const doubt = `The page cannot tell whether ${job.doubtful?.name} is the file with which the upload began.`;
+  return html`${problem(job.error)}
+    <p>This upload was interrupted. ${what} ${file},
+      ${job.disk ? 'or the same files of a folder, ' : ''}and it goes on.</p>
+    ${fileField(job, chooseAgain)} <span role="status">${job.comparing ? 'Comparing it with what was sent' : ''}</span>
+    ${
+      job.doubtful
+        ? note(
+            doubt,
+            '',
+            smallButton('It is the same', () => continueWith(job, job.doubtful)),
+          )
+        : nothing
+    }`;
+}
+
+/** Without a descriptor, the hosts cannot tell which files of an archive are its disks. */
+function disksField(job) {
+  const submit = (event) => {
+    event.preventDefault();
+    chooseDisks(
+      job,
+      event.target.disks.value
+        .split(',')
+        .map((name) => name.trim())
+        .filter(Boolean),
+    );
+  };
+  const field = html`<input name="disks" required pattern=".*[^\\s,].*" placeholder="system.qcow2, data.qcow2" />`;
+  return html`<form class="inline" @submit=${submit}>
+    ${labelled('Disks to import, by their file names and with commas between them', field)}
+    <button class="btn">Import these</button></form>`;
+}
+
+const failedCard = (job) => html`${problem(job.error)}${job.error.changed ? fileField(job, startOver) : nothing}
+  ${job.error.firstDisk && job.disk ? disksField(job) : nothing}`;
+
+const sendingCard = (job) =>
+  html`${job.state === 'sending' ? problem(job.full ?? (job.lanes?.stuck && tooSlow(job))) : nothing}
+  ${strip(job)}${legend(job)}`;
+
+function cancelJob(job) {
+  if (job.state === 'failed' || job.state === 'waiting') {
+    dropJob(job);
+    return;
+  }
+  ask({
+    title: `Cancel the upload of ${job.fields.name}?`,
+    text: html`<p>What was sent is deleted${job.allDisks ? ', except for disks that are ready' : ''}.
+      The file on this computer stays as it is.</p>`,
+    yes: 'Cancel the upload',
+    no: 'Keep it',
+    bad: true,
+    run: () => dropJob(job),
+  });
+}
+
+const DOUBLE_CLICK = 700; // ms
+
+/** Each of these buttons takes the place of another, which the second half of a double click would hit. */
+function jobButtons(job) {
+  const resume = (event) => event.detail < 2 && ((job.resumedAt = Date.now()), resumeJob(job));
+  const settled = (run) => (event) => event.detail < 2 && !(Date.now() - job.resumedAt < DOUBLE_CLICK) && run(job);
+  return html`${job.state === 'failed' && !job.error.changed ? smallButton('Try again', resume) : nothing}
+    ${job.state === 'paused' ? smallButton('Go on', resume) : nothing}
+    ${job.state === 'sending' && job.at ? smallButton('Pause', settled(pauseJob)) : nothing}
+    ${smallButton(['failed', 'broken'].includes(job.state) ? 'Give up' : 'Cancel', () => cancelJob(job))}`;
+}
+
+const uploadCard = (job) => html`<section class="card up" aria-label=${`Upload of ${job.fields.name}`}>
+  <div class="t">
+    <b dir="auto">${job.fields.name}</b>
+    <span>${job.state === 'broken' ? bytes(job.size) : of(job.sent, job.size)}</span>
+    <span class="sp"></span><span class="mut">${rateOf(job)}</span>${jobButtons(job)}
+  </div>
+  ${({ failed: failedCard, broken: brokenCard }[job.state] ?? sendingCard)(job)}
+</section>`;
+
+/** The row of its image shows how far an import is. It needs a card only if it has failed, or needs the page. */
+function importCard(job) {
+  const failed = job.state === 'failed';
+  const retry = job.error?.image
+    ? smallButton(ACTIONS.retry.label, () => perform(ACTIONS.retry, job.error.image))
+    : smallButton('Try again', () => resumeJob(job));
+  const doing = `Importing ${job.step || 'the first disk'}. Further disks follow while this page is open`;
+  return !failed && !job.allDisks
+    ? nothing
+    : html`<section class="card up" aria-label=${`Import of ${job.fields.name}`}>
+    <div class="t"><b dir="auto">${job.fields.name}</b><span class="sp"></span>
+      <span class="mut">${failed ? job.step && `Not imported: ${job.step}` : doing}</span>
+      ${failed ? [retry, smallButton('Dismiss', () => closeJob(job))] : nothing}</div>
+    ${failed ? problem(job.error) : nothing}</section>`;
+}
+
+const doneCard = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
+  <div class="marked"><b dir="auto">${job.fields.name}</b> ${outcomeOf(job.flaws)}<span class="sp"></span>
+    ${smallButton('Close', () => closeJob(job))}</div>
+  ${job.flaws.map((flaw) => note(`${flaw}.`))}${job.report || nothing}</section>`;
+
+export const uploads = () =>
+  jobs.map((job) => (job.state === 'done' ? doneCard : job.method ? importCard : uploadCard)(job));

@@ -1,0 +1,246 @@
+"""A user walks through the page at random, in a library with more than a page of every list, while others change things. Needs Chromium.
+
+After each step, the page shows what the API has, a reload changes nothing, and no success was reported without a 2xx. No change begins
+after Cancel, and no token works after a logout. The walk knows only what a user sees, so it also judges the page of another release.
+SEED repeats a run, and LONG=1 walks further.
+"""
+import random
+import re
+import sys
+
+import lib
+from lib import browser
+from lib.ui_tenants import Team, User
+
+ROUNDS = 20 if lib.LONG else 2  # each has every kind of step once
+OWN, MORE_THAN_A_PAGE = 230, 30
+PATIENCE = 30
+QUERIES = {"Main list": "", "Hidden images": "visibility=all&os_hidden=true", "Community images": "visibility=community"}
+
+# Notes each change that the page begins, each sentence of its toast, and the time of each Cancel. While spy.held is a promise, replies to changes wait for it.
+SPY = """(() => {
+  const [real, spy] = [fetch, (window.spy = {changes: [], said: [], canceled: Infinity})];
+  window.fetch = async (url, init) => {
+    const change = /^(PUT|PATCH|DELETE)$/.test(init?.method) && url.includes('/v2/images/') && {url, at: performance.now()};
+    change && spy.changes.push(change);
+    const reply = await real(url, init);
+    return change ? ((change.status = reply.status), await spy.held, reply) : reply;
+  };
+  addEventListener('DOMContentLoaded', () => new MutationObserver((all) => all.forEach((m) => m.addedNodes.forEach((text) => spy.said.push(text.data))))
+    .observe(document.getElementById('say'), {childList: true}));
+})()"""
+
+SEEN = """(() => {
+  const one = (selector) => document.querySelector(selector), all = (selector) => [...document.querySelectorAll(selector)];
+  return one('.foot') && !one('.bone') && {
+    tab: one('.tabs [aria-pressed=true]').ariaLabel, search: one('#find')?.value ?? '', visibility: one('select[aria-label=Visibility]')?.value ?? '',
+    order: one('[aria-sort]')?.innerText ?? '', count: parseInt(one('.foot').innerText) || 0, rows: all('.list th a').map((a) => a.title).slice(0, 10),
+    offers: all('.note p').map((p) => / shares (.*) with you/.exec(p.textContent)?.[1]).filter(Boolean).sort(), panel: one('.panel h1')?.innerText ?? null,
+  };
+})()"""
+
+
+class Walk:
+    def __init__(self, b, cluster, results, rng):
+        self.results, self.rng, self.numbers = results, rng, iter(range(10 ** 6))
+        self.shop, self.partner, self.other = (Team(cluster, name) for name in ("shop", "partner", "other"))
+        self.shop.role("PUT", "member", self.other.id)
+        self.opened = None
+        self.stock()
+        self.me = User(b, self.shop, results)
+        self.me.page.call("Page.addScriptToEvaluateOnNewDocument", source=SPY)
+        self.me.enter(choosing=True).reload()
+
+    def name(self, kind):
+        return f"{kind}-{self.rng.choice(['red', 'green', 'blue'])}-{next(self.numbers):04}"
+
+    def stock(self):
+        for _ in range(MORE_THAN_A_PAGE):
+            self.partner.offer(self.name("offer"), self.shop)
+            self.partner.add(self.name("common"), visibility="community")
+            self.shop.add(self.name("hidden"), os_hidden=True)
+            self.shop.call("DELETE", f"/v2/images/{self.shop.add(self.name('deleted'), b'data')}")
+        for _ in range(OWN):
+            self.shop.add(self.name("own"), visibility=self.rng.choice(["private", "shared"]))
+
+    # ---- what the API has ----
+
+    def offers(self, answer="pending"):
+        return [image for image in self.shop.images(f"visibility=shared&member_status={answer}") if image["owner"] != self.shop.id]
+
+    def own(self, query=""):
+        return self.rng.choice(self.shop.images(f"owner={self.shop.id}&protected=false&{query}"))
+
+    def listed(self, seen):
+        if seen["tab"] in QUERIES:
+            images = self.shop.images(QUERIES[seen["tab"]])
+        else:
+            images = [kept["image"] for kept in self.shop.call("GET", "/v1/deleted-images?limit=1000")["deleted_images"]]
+        return sorted(image["name"] for image in images if seen["search"] in image["name"] and seen["visibility"] in ("", image["visibility"]))
+
+    def difference(self):
+        """What the page shows otherwise than the API, or nothing."""
+        seen = self.me.page.js(SEEN)
+        if not seen:
+            return "no list"
+        names = self.listed(seen)
+        by_name = {"Name ↑": names, "Name ↓": names[::-1]}.get(seen["order"])
+        wanted = {"count": len(names), "offers": sorted(image["name"] for image in self.offers()),
+                  "rows": by_name[:10] if by_name else [name for name in seen["rows"] if name in names],
+                  "panel": self.shop.record(self.opened).get("name") if self.opened else None}
+        return {key: (seen[key], value) for key, value in wanted.items() if seen[key] != value}
+
+    # ---- the rules ----
+
+    def shows_the_library(self, step):
+        same = lib.wait_until(lambda: not self.difference(), PATIENCE, 0.2)
+        self.results.check(f"{step}: the page shows what the API has", same, "" if same else str(self.difference())[:400])
+
+    def reports_only_what_happened(self, step):
+        spy = self.me.page.js("({changes: spy.changes.splice(0), said: spy.said.splice(0)})")
+        confirmed = sum(200 <= change.get("status", 0) < 300 for change in spy["changes"])
+        claimed = [text for text in spy["said"] if (match := re.match(r"(?:Stopped: )?(\d+) ", text)) and int(match[1]) > confirmed]
+        self.results.equal(f"{step}: no success is reported without a 2xx", claimed, [])
+
+    def survives_a_reload(self, step):
+        before = self.me.page.js(SEEN)
+        self.me.reload()
+        same = lib.wait_until(lambda: self.me.page.js(SEEN) == before, PATIENCE, 0.2)
+        self.results.check(f"{step}: a reload changes nothing", same, "" if same else f"{before} became {self.me.page.js(SEEN)}"[:900])
+
+    def others_change_something(self):
+        theirs = self.offers(self.rng.choice(["accepted", "pending"])) or self.offers()
+        self.rng.choice([
+            lambda: self.partner.offer(self.name("offer"), self.shop),
+            lambda: self.partner.call("DELETE", f"/v2/images/{self.rng.choice(theirs)['id']}/members/{self.shop.id}"),
+            lambda: self.shop.add(self.name("own")),
+            lambda: self.shop.set(self.opened if self.opened and self.shop.record(self.opened) else self.own()["id"], name=self.name("renamed")),
+            lambda: self.shop.set(self.own()["id"], os_hidden=True),
+            lambda: self.shop.call("DELETE", f"/v2/images/{self.own()['id']}"),
+        ])()
+        self.me.page.js("document.dispatchEvent(new Event('visibilitychange'))")  # the user comes back to the tab
+
+    # ---- the steps ----
+
+    def go(self, tab="Main list", search=""):
+        if self.opened:
+            self.me.click("Close", "aside")
+            self.me.need("!document.querySelector('.panel')")
+            self.opened = None
+        self.me.click(tab, ".tabs")
+        self.me.fill("#find", search)
+
+    def search(self):
+        self.me.fill("#find", self.rng.choice(["red", "green", "blue-0"]))
+
+    def filter_and_sort(self):
+        self.go()
+        self.me.page.choose("Visibility", self.rng.choice(["Private", "Shareable"]))
+        self.me.click("Name", "thead")
+
+    def choose_a_list(self):
+        self.go(self.rng.choice(["Hidden images", "Community images", "Deleted images"]))
+
+    def go_back(self):
+        self.go(search="green")
+        self.shows_the_library("before going back")
+        before = self.me.page.js(SEEN)
+        self.me.click("Hidden images", ".tabs")
+        self.me.need(f"{SEEN}?.tab === 'Hidden images'")
+        self.me.need("!!location.hash", 5)  # otherwise Back leaves the page
+        self.me.page.js("history.back()")
+        self.results.check("Back leads to the same view", lib.wait_until(lambda: self.me.page.js(SEEN) == before, PATIENCE, 0.2))
+
+    def open_an_image(self):
+        self.opened = self.own(self.rng.choice(["", "os_hidden=true"]))["id"]
+        self.me.open(self.opened)
+
+    def hide_or_unhide(self):
+        hidden = self.rng.random() < 0.5
+        image = self.own(f"os_hidden={hidden}")
+        self.go("Hidden images" if hidden else "Main list", image["name"])
+        self.me.need(f"{SEEN}?.rows.join() === '{image['name']}'")
+        self.me.does("Unhide" if hidden else "Hide", ".list .act", PATIENCE)
+        lib.wait_for(lambda: self.shop.record(image["id"])["os_hidden"] != hidden, PATIENCE)
+
+    def accept_the_oldest_offer(self):
+        image = self.offers()[-1]
+        self.go()
+        offer = f"[...document.querySelectorAll('.note')].find((note) => note.textContent.includes('{image['name']}'))"
+        self.me.need(f"((button) => button && !button.click())({offer}?.querySelector('button'))", PATIENCE)
+        self.me.answer("Accept")
+        self.results.check("the offer is accepted", image["id"] in [accepted["id"] for accepted in self.offers("accepted")])
+
+    def delete_what_is_given_away(self):
+        image = self.own()
+        self.go(search=image["name"])
+        self.me.need(f"{SEEN}?.rows.join() === '{image['name']}'")
+        self.me.does("Delete…", ".list .act")
+        self.me.need("!!document.querySelector('dialog')")
+        self.shop.set(image["id"], owner=self.partner.id)
+        self.me.click("Delete", "dialog footer")
+        self.me.need("!document.querySelector('dialog') || !!document.querySelector('dialog .note.er')")
+        self.results.check("the refusal is shown", self.me.page.js("!!document.querySelector('dialog .note.er')"))
+        self.me.page.key("Escape")
+
+    def cancel_a_change_of_many(self):
+        page, deleting = self.me.page, self.rng.random() < 0.5
+        self.go(search="own-" + self.rng.choice(["red", "green", "blue"]))
+        self.shows_the_library("before selecting")
+        self.me.click("Select all")
+        self.me.does("Delete…" if deleting else "Visibility…", ".marked")
+        if not deleting:
+            self.me.click("Community", "dialog")
+        page.js("void (spy.held = new Promise((resolve) => (spy.release = resolve)))")
+        self.me.click("Delete" if deleting else "Change", "dialog footer")
+        self.me.need("spy.changes.length > 0")
+        cancel = self.rng.choice(["document.querySelector('dialog footer [type=button]').click()", "document.querySelector('dialog').close()"])
+        page.js(f"new Promise((closed) => (document.querySelector('dialog').addEventListener('close', closed), {cancel}))"
+                ".then(() => { spy.canceled = performance.now(); spy.release(); })")
+        said = self.me.need("spy.said.find((text) => /^(Stopped|\\d+ images?)/.test(text))")
+        self.results.equal("no change begins after Cancel", page.js("spy.changes.filter((change) => change.at > spy.canceled).length"), 0)
+        self.results.check("the page says what was done", said.startswith(f"Stopped: {page.js('spy.changes.length')} of "), said)
+        for _ in range(page.js("spy.changes.length")):
+            self.shop.add(self.name("own"))
+
+    def log_out_after_another_project(self):
+        self.go()
+        self.me.own_menu("other")
+        self.me.need("document.querySelector('.who b')?.innerText === 'other'")
+        self.me.own_menu("Log out")
+        lib.wait_at_most(lambda: not any(map(self.shop.token_works, self.me.tokens)), PATIENCE, 0.2)
+        self.results.equal(f"none of the {len(self.me.tokens)} tokens works after the logout", sum(map(self.shop.token_works, self.me.tokens)), 0)
+        self.me.enter(choosing=True)
+
+    STEPS = (search, filter_and_sort, choose_a_list, go_back, open_an_image, hide_or_unhide, accept_the_oldest_offer,
+             delete_what_is_given_away, cancel_a_change_of_many, log_out_after_another_project)
+
+    def take(self, step):
+        name = step.__name__.replace("_", " ")
+        try:
+            step(self)
+        except browser.BrowserFailure as failure:
+            self.results.check(f"{name}: the user can do it", False, str(failure)[:600])
+            self.me.reload()
+        self.shows_the_library(name)
+        self.reports_only_what_happened(name)
+        self.others_change_something()
+        self.shows_the_library(f"{name}, and a change of others")
+        self.survives_a_reload(name)
+
+
+def run(cluster, results):
+    seed = lib.seed_from_environment()
+    print(f"SEED={seed}")
+    rng = random.Random(seed)
+    cluster.run_tessera("host1", "config", "set", "delete_delay", "7d").check_returncode()
+    with browser.Browser() as b:
+        walk = Walk(b, cluster, results, rng)
+        for _ in range(ROUNDS):
+            for step in rng.sample(Walk.STEPS, len(Walk.STEPS)):
+                walk.take(step)
+        results.equal("no script has failed", [text for text in walk.me.page.complaints if not text.startswith("network:")], [])
+
+
+if __name__ == "__main__":
+    sys.exit(lib.run_test("test_ui_walk", run, hosts=1) if browser.PROGRAM else lib.skip_all("test_ui_walk", "Chromium is not installed"))

@@ -4262,6 +4262,7 @@ components:
         maintenance: {type: boolean}
         joined_at: {type: string, format: date-time}
         state_since: {type: string, format: date-time}
+        last_answer: {type: string, format: date-time, description: "When a host that is not up has last answered the host that replies. Without a quorum it is marked down only later."}
         drain_since: {type: string, format: date-time}
         maintenance_since: {type: string, format: date-time}
         drain_by: {type: [string, 'null']}

@@ -17,7 +17,10 @@ export async function readEvents() {
   }
 }
 
-export const row = (e) => html`<li><time>${moment(e.at)}</time><span>${e.text}${e.user ? html` <small class="mut">${e.user}</small>` : nothing}</span></li>`;
+/** The versions of an image have one name, so the end of its ID tells them apart. */
+const endOfId = (e) => (e.object?.type === 'image' && e.object.id ? ` [${e.object.id.slice(-8)}]` : '');
+
+export const row = (e) => html`<li><time>${moment(e.at)}</time><span>${e.text}${endOfId(e)}${e.user ? html` <small class="mut">${e.user}</small>` : nothing}</span></li>`;
 
 // ---- all events -------------------------------------------------------------------------------
 

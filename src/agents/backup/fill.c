@@ -355,7 +355,9 @@ static int run_round(struct fill *f)
     (void)json_array_clear(f->unserved);
     f->sent = f->busy = false;
     tsr_assert(getrandom(&f->run, sizeof(f->run), 0) == sizeof(f->run));
-    f->with_data = f->deleted = f->images_left = f->bytes_left = 0;
+    f->with_data = f->deleted = 0;
+    atomic_store(&f->images_left, 0);
+    atomic_store(&f->bytes_left, 0);
     int rv = list_deleted(f);
     if (rv == 0) {
         rv = site_each_image(&f->links[0], list_image, f, &f->err);

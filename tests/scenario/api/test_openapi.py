@@ -235,8 +235,9 @@ def administration(api):
         api("installCertificate", {"certificate": chain, "private_key": key, "dry_run": dry_run})
     api("rotateAuthority", {"step": "begin"})
     api("updateHost", {"maintenance": True})
+    api("listProjectNames", refused=[409])
     for name, operation in api.operations.items():
-        if operation["method"] == "GET" and name not in api.succeeded:
+        if operation["method"] == "GET" and name not in api.succeeded | ONLY_REFUSED:
             api(name)
     api("previewSpace", {"images": [lib.new_id()]})
     api("deleteQuota")

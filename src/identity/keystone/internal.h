@@ -80,6 +80,7 @@ struct keystone_pace {
     bool has_failed;                 /* a call has run at least as long since, and got no answer */
     uint64_t slowest_ms, slowest_until_ms; /* the longest answer, which counts for one time-out */
     uint64_t in_order_until_ms;            /* until then, failures do not show a stall */
+    uint64_t probed_until_ms;              /* until then, the answer to the last probe counts */
     bool needs_sample;                     /* a call has failed since the last sample began */
     const struct keystone_turn *sample;    /* the one that runs, or NULL */
     uint64_t ended_ms;                     /* when the last call ended */
@@ -167,6 +168,8 @@ struct keystone {
         login_lock; /* one login at a time; only threads of the pool hold it during a login */
 };
 
+/* keystone.c: begins the look-ups that the pace allows now. Under the lock. */
+void keystone_start_flights(struct keystone *k);
 /* keystone.c: this host has passed on a request to revoke @token, so Keystone must be asked about
  * it again. @is_revoked: Keystone has confirmed it, which overrules a look-up that is under way. */
 void keystone_forget(struct keystone *k, const char *token, bool is_revoked);

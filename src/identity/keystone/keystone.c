@@ -210,7 +210,7 @@ static int decide(struct keystone_check *c, enum lookup *need)
 static void flight_run(struct work *work);
 
 /* Under the lock. */
-static void start_flights(struct keystone *k)
+void keystone_start_flights(struct keystone *k)
 {
     struct keystone_turn *turn;
     while ((turn = keystone_pace_next(&k->pace, loop_now_ms(k->o.loop))) != NULL) {
@@ -267,7 +267,7 @@ static int board(struct keystone *k, struct keystone_check *c, enum lookup need)
     c->flight = f;
     c->lookups++;
     k->waiting++;
-    start_flights(k);
+    keystone_start_flights(k);
     return 0;
 }
 
@@ -443,7 +443,7 @@ static void flight_run(struct work *work)
         token->good = token->good && !f->revoked;
         keystone_cache_put(&k->known, token);
     }
-    start_flights(k);
+    keystone_start_flights(k);
     struct list *node;
     while ((node = list_pop(&f->waiters)) != NULL) {
         land(k, container_of(node, struct keystone_check, link), status);

@@ -12,7 +12,8 @@
  * thread for a whole time-out. If Keystone has become slower, calls need more time, and the newest
  * look-ups have the most. So after a failure one call at a time is a sample, which takes the newest
  * look-up. All calls do so if Keystone seems stalled, because many short calls would fill its own
- * queue. It is not stalled while it answers other calls quickly, or the probe (probe.c).
+ * queue. It is not stalled while it answers other calls quickly, or the probe (probe.c). If it does
+ * not answer the probe at all, only a few calls run, so that it has little to catch up on.
  *
  * Keystone may also queue the calls itself, and goes on working on those that were given up. That
  * shows as slow answers and then time-outs. The host then makes fewer calls at once, until the
@@ -23,6 +24,7 @@
 
 enum {
     WINDOW_MIN = 4,
+    SILENT_PART = 4,     /* one thread in so many is used while Keystone answers nothing */
     HANGING_ANSWERS = 2, /* a token hangs if its call has outlasted so many answers to others */
 };
 
@@ -50,6 +52,19 @@ static void keep_order(struct keystone_pace *p, uint64_t until_ms)
 static bool seems_stalled(const struct keystone_pace *p, uint64_t now_ms)
 {
     return p->has_failed && now_ms >= p->in_order_until_ms;
+}
+
+/* Within the last time-out, calls have failed, and neither a call nor the probe got an answer. */
+static bool is_silent(const struct keystone_pace *p, uint64_t now_ms)
+{
+    return seems_stalled(p, now_ms) && now_ms < p->ended_ms + p->timeout_ms &&
+           !keystone_pace_has_answered_lately(p, now_ms) && now_ms >= p->probed_until_ms;
+}
+
+static bool may_call(const struct keystone_pace *p, uint64_t now_ms)
+{
+    return p->running < p->window &&
+           (!is_silent(p, now_ms) || p->running * SILENT_PART < p->threads);
 }
 
 static uint64_t time_needed(const struct keystone_pace *p)
@@ -80,7 +95,7 @@ static struct keystone_turn *choose(struct keystone_pace *p, bool newest_first, 
 
 struct keystone_turn *keystone_pace_next(struct keystone_pace *p, uint64_t now_ms)
 {
-    if (p->running >= p->window) {
+    if (!may_call(p, now_ms)) {
         return NULL;
     }
     bool is_sample = p->needs_sample && p->sample == NULL;
@@ -126,9 +141,6 @@ static void note_failure(struct keystone_pace *p, const struct keystone_turn *tu
     if (overtaken || took_ms < p->answer_ms) {
         return;
     }
-    if (!p->has_failed) {
-        keep_order(p, now_ms + p->timeout_ms / 10); /* time for a probe, or for another answer */
-    }
     p->has_failed = true;
     if (answers_slowly(p, now_ms) && p->window > WINDOW_MIN) {
         p->window = p->window / 2 > WINDOW_MIN ? p->window / 2 : WINDOW_MIN;
@@ -137,6 +149,7 @@ static void note_failure(struct keystone_pace *p, const struct keystone_turn *tu
 
 void keystone_pace_probed(struct keystone_pace *p, uint64_t began_ms, uint64_t now_ms)
 {
+    p->probed_until_ms = now_ms + p->timeout_ms;
     if (p->has_failed && now_ms - began_ms < p->timeout_ms / 10) {
         keep_order(p, now_ms + p->timeout_ms);
     }

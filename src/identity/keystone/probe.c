@@ -31,6 +31,7 @@ static void run_probe(struct work *work)
                         loop_now_ms(k->o.loop) < k->noted_ms + CLIENT_COUNTS_MS;
     if (good) {
         keystone_pace_probed(&k->pace, began_ms, loop_now_ms(k->o.loop));
+        keystone_start_flights(k);
     }
     k->failed_probes = good ? 0 : k->failed_probes + 1;
     pthread_mutex_unlock(&k->lock);

@@ -131,6 +131,9 @@ static void probe(void)
     if (w.probe_answer_ms != 0 && w.now_ms >= w.probe_answer_ms) {
         keystone_pace_probed(&w.pace, w.probe_began_ms, w.now_ms);
         w.probe_answer_ms = 0;
+        start_calls();
+    } else if (w.now_ms >= w.probe_began_ms + TIMEOUT_MS) {
+        w.probe_answer_ms = 0;
     }
     bool is_due = w.now_ms % SECOND == 0 && w.now_ms >= w.probe_began_ms + 5 * SECOND;
     if (w.seems_down && is_due && w.probe_answer_ms == 0) {
@@ -257,8 +260,8 @@ static void a_directory_that_hangs_is_no_overload_and_keeps_the_window(void **st
     check_int(w.pace.window, THREADS);
 }
 
-/* Another user comes at every @period_s, from @first_s on. */
-static void hang_beside_others(uint64_t ms, uint64_t per_second, int first_s, int period_s)
+/* Another user comes at every @period_s, from @first_s on. Returns how many were refused. */
+static unsigned hang_beside_others(uint64_t ms, uint64_t per_second, int first_s, int period_s)
 {
     begin(ms, 0, ms / 2, ms * 3 / 2);
     for (int second = 0; second < 120; second++) {
@@ -267,17 +270,53 @@ static void hang_beside_others(uint64_t ms, uint64_t per_second, int first_s, in
     }
     run(TIMEOUT_MS, 0);
     check(w.served > 0);
-    check_int(w.refused, 0);
+    return w.refused;
 }
 
 static void tokens_that_hang_do_not_displace_the_others(void **state)
 {
     (void)state;
-    hang_beside_others(200, 5, 0, 1);
-    hang_beside_others(200, 25, 0, 1);
-    hang_beside_others(20, 40, 0, 1);
-    hang_beside_others(20, 40, 30, 1);
-    hang_beside_others(20, 40, 0, 20);
+    check_int(hang_beside_others(200, 5, 0, 1), 0);
+    check_int(hang_beside_others(200, 25, 0, 1), 0);
+    check_int(hang_beside_others(20, 40, 30, 1), 0);
+    check_int(hang_beside_others(20, 40, 2, 1), 0);
+    check_int(hang_beside_others(20, 40, 2, 20), 0);
+}
+
+/* If all threads hang before another user comes, this looks like a pause until the first probe. The
+ * user whose time ends in that second is refused. */
+static void hanging_tokens_look_like_a_pause_only_until_the_probe(void **state)
+{
+    (void)state;
+    check(hang_beside_others(20, 40, 0, 1) <= 1);
+    check(hang_beside_others(20, 40, 0, 20) <= 1);
+}
+
+static void the_probe_frees_the_threads_that_a_pause_would_spare(void **state)
+{
+    (void)state;
+    begin(1, 0, 200, 200);
+    arrive(THREADS, (struct client){.hangs = true});
+    run(TIMEOUT_MS, 0);
+    arrive(THREADS / 2, (struct client){.hangs = true});
+    arrive(1, once);
+    run(2 * SECOND, 0);
+    check_int(w.served, 1);
+}
+
+/* Keystone then needs long for the calls that it got during the pause. */
+static void an_overload_does_not_collapse_when_keystone_returns_slower(void **state)
+{
+    (void)state;
+    for (size_t workers = 2; workers <= 4; workers += 2) {
+        for (uint64_t per_second = 20; per_second <= 60; per_second += 40) {
+            begin(1, workers, 20, 20);
+            run(10 * SECOND, per_second);
+            w.pause_end_ms = w.now_ms + 20 * SECOND;
+            w.min_ms = w.max_ms = 375 * workers;
+            check(use_of_capacity(per_second) >= 75);
+        }
+    }
 }
 
 /* Each call that is given up stays in Keystone's own queue. Serving the oldest first throughout the
@@ -323,6 +362,9 @@ int main(void)
         cmocka_unit_test(an_overload_does_not_collapse_when_keystone_becomes_slower),
         cmocka_unit_test(a_directory_that_hangs_is_no_overload_and_keeps_the_window),
         cmocka_unit_test(tokens_that_hang_do_not_displace_the_others),
+        cmocka_unit_test(hanging_tokens_look_like_a_pause_only_until_the_probe),
+        cmocka_unit_test(the_probe_frees_the_threads_that_a_pause_would_spare),
+        cmocka_unit_test(an_overload_does_not_collapse_when_keystone_returns_slower),
         cmocka_unit_test(a_long_pause_does_not_fill_the_queue_of_keystone),
         cmocka_unit_test(any_history_is_forgotten_after_an_idle_time_out),
     };

@@ -3,9 +3,9 @@
  * Deleting the upload's record is not enough, because the host that assembles the pieces notices
  * that only a moment later. So we look at the image once the deletion is in the log:
  *
- *   it has no session    None can come: an assembly looks for its record when its session has
- * begun. it has a session     We abort that, and look again. The log orders the abort and the
- * activation. it is active         The cancellation has come too late. */
+ * - Without a session, none can come: an assembly looks for its record when its session has begun.
+ * - If it has a session, we abort that, and look again. The log orders abort and activation.
+ * - If it is active, the cancellation has come too late. */
 #include <stdlib.h>
 
 #include "image/change.h"

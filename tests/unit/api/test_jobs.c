@@ -2,6 +2,8 @@
  * cluster need its service (cluster/test_jobs). */
 #include "site.h"
 
+#include <unistd.h>
+
 enum { IMPORTS = 1000, BATCH = 50 };
 
 static void id_of(char kind, unsigned n, char out[40])
@@ -201,6 +203,72 @@ static void a_project_cancels_its_own_import(void **state)
     check_str(message(a), "The import has ended already.");
 }
 
+/* The last command of an import, which waits for a slow disk. */
+static struct {
+    struct work delay;
+    unsigned delay_ms;
+    struct meta_submit command;
+} ending;
+
+static void delay_log(struct work *work)
+{
+    (void)work;
+    (void)usleep(ending.delay_ms * 1000);
+}
+
+static void submit_ending(void)
+{
+    ending.delay = (struct work){.run = delay_log};
+    pool_submit(s.log, &ending.delay);
+    meta_submit(s.meta, &ending.command);
+}
+
+static const char *cancel_while_it_ends(const struct member *m, unsigned n)
+{
+    char image[40], task[40], path[100], hash[129];
+    sem_t done;
+    id_of('1', n, image);
+    id_of('2', n, task);
+    memset(hash, 'a', sizeof(hash) - 1);
+    hash[sizeof(hash) - 1] = '\0';
+    begin_imports(m->project, n, 1);
+    json_t *command =
+        json_pack("{s:s,s:s,s:s,s:s,s:s,s:s#,s:i,s:s#,s:s,s:s,s:[i],s:[i]}", "op", "import.finish",
+                  "id", image, "session", image, "disk_format", "raw", "container_format", "bare",
+                  "manifest", hash, 64, "size", 1, "checksum", hash, 32, "os_hash_algo", "sha512",
+                  "os_hash_value", hash, "replicas", 1, "placement", 1);
+    check_int(sem_init(&done, 0, 0), 0);
+    ending.command =
+        (struct meta_submit){.loop = s.loop, .command = command, .cb = stored, .arg = &done};
+    on_loop(submit_ending);
+    snprintf(path, sizeof(path), "/v1/jobs/%s", task);
+    struct answer *a = call("DELETE", path, m->token, NULL);
+    while (sem_wait(&done) != 0) {
+    }
+    (void)sem_destroy(&done);
+    check_int(a->status, 409);
+    return message(a);
+}
+
+/* On a busy machine, the import may have ended before the request arrives. The disk then becomes
+ * slower until the cancellation finds it running. */
+static void a_cancellation_that_loses_to_the_end_is_refused(void **state)
+{
+    (void)state;
+    unsigned n = 10000;
+    struct member m;
+    char image[40];
+    make_member("latecomers", &m);
+    ending.delay_ms = 100;
+    while (strstr(cancel_while_it_ends(&m, n), "the image is active") == NULL) {
+        n++;
+        ending.delay_ms *= 2;
+        check(ending.delay_ms < DEADLINE / 2);
+    }
+    id_of('1', n, image);
+    check_str(json_str(get(m.token, 200, "/v2/images/%s", image)->body, "status"), "active");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -209,6 +277,7 @@ int main(void)
         cmocka_unit_test(an_import_tells_how_far_it_is),
         cmocka_unit_test(an_import_without_a_host_waits_for_one),
         cmocka_unit_test(a_project_cancels_its_own_import),
+        cmocka_unit_test(a_cancellation_that_loses_to_the_end_is_refused),
     };
     return cmocka_run_group_tests(tests, site_open, site_close);
 }

@@ -9,7 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "sys/call_filter.h"
@@ -133,6 +135,25 @@ static void it_reaches_nothing_else(void **state)
     }
 }
 
+/* Perl has no functions for these calls. */
+static void it_changes_no_attributes_of_a_file_that_it_may_read(void **state)
+{
+    (void)state;
+    static const int calls[] = {SYS_fsetxattr, SYS_fremovexattr};
+    begin();
+    if (setxattr(test_path(top, "work/in"), "user.note", "x", 1, 0) != 0) {
+        skip(); /* this file system has none */
+    }
+    for (size_t i = 0; i < array_len(calls); i++) {
+        char script[TEXT];
+        (void)snprintf(script, sizeof(script),
+                       "perl -e '($name, $value) = qw(user.note y); open(F, \"<work/in\") and "
+                       "syscall(%d, fileno(F), $name, $value, 1, 0) == 0 or exit 1' </dev/null",
+                       calls[i]);
+        may_not(script);
+    }
+}
+
 static void private_paths_among_the_libraries_stay_hidden(void **state)
 {
     (void)state;
@@ -246,6 +267,7 @@ static void a_program_that_cannot_be_loaded_blames_the_confinement(void **state)
 
 TEST_MAIN(cmocka_unit_test(it_uses_its_files_and_libraries),
           cmocka_unit_test(it_reaches_nothing_else),
+          cmocka_unit_test(it_changes_no_attributes_of_a_file_that_it_may_read),
           cmocka_unit_test(private_paths_among_the_libraries_stay_hidden),
           cmocka_unit_test(links_and_wrappers_lead_to_its_prefix),
           cmocka_unit_test(it_runs_without_landlock_only_if_that_is_refused),

@@ -74,9 +74,19 @@ int cmd_image_link(struct cli *cli)
     return CLI_OK;
 }
 
+/* The host may be unable to tell, as while Keystone is down. */
+static const char *works_text(const json_t *link)
+{
+    const json_t *works = json_object_get(link, "works");
+    if (!json_is_boolean(works)) {
+        return "unknown";
+    }
+    return json_is_true(works) ? "yes" : "no";
+}
+
 int cmd_image_links(struct cli *cli)
 {
-    static const char *const titles[] = {"ID", "USER", "EXPIRES", "FILE?"};
+    static const char *const titles[] = {"ID", "USER", "EXPIRES", "WORKS", "FILE?"};
     char path[LINK_PATH];
     json_auto_t *links = json_array();
     int rv = cli->argc == 1 ? find_links(cli, path) : CLI_USAGE;
@@ -91,7 +101,8 @@ int cmd_image_links(struct cli *cli)
     for (size_t i = 0; i < json_array_size(links); i++) {
         const json_t *link = json_array_get(links, i);
         const char *cells[] = {json_str(link, "id"), json_str(link, "user_name"),
-                               json_str(link, "expires_at"), json_str(link, "file_name")};
+                               json_str(link, "expires_at"), works_text(link),
+                               json_str(link, "file_name")};
         table_row(t, cells);
     }
     table_print(t);

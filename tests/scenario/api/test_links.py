@@ -95,6 +95,10 @@ def listing(cluster, links, results, admin, owner):
     def listed(token, field="works"):
         return {one["id"]: one[field] for one in links.ok(token, "GET", route)["links"]}
 
+    def in_table():
+        return [line.split()[3] for line in shell(f"tessera image links {image}").splitlines()]
+
+    shell = Shell(cluster, results, cluster.environment("host1", OS_USERNAME="ann", OS_PASSWORD="a-secret", OS_PROJECT_NAME="partners"))
     links.ok(owner, "POST", members, {"member": project})
     ann, bob = (account(links, admin, name, project, "member") for name in ("ann", "bob"))
     first, second = links.make(ann, image), links.make(ann, image)
@@ -102,10 +106,11 @@ def listing(cluster, links, results, admin, owner):
         results.equal(f"the maker's name for {who}", listed(token, "user_name")[first["id"]], name)
     results.equal("the owner does not get the maker's id either", set(listed(owner, "user").values()), {None})
     results.equal("links that work are listed so", set(listed(owner).values()), {True})
+    results.equal("also by the command", in_table(), ["WORKS", "yes", "yes"])
     links.ok(owner, "DELETE", f"{members}/{project}")
     results.equal("those that may work again stay listed, but not as working", listed(owner), {first["id"]: False, second["id"]: False})
     results.equal("also for their project, which no longer sees the image", listed(ann), listed(owner))
-    shell = Shell(cluster, results, cluster.environment("host1", OS_USERNAME="ann", OS_PASSWORD="a-secret", OS_PROJECT_NAME="partners"))
+    results.equal("and in the command's table", in_table(), ["WORKS", "no", "no"])
     shell(f"tessera image unlink {image} {first['id']}")
     links.ok(bob, "DELETE", f"{route}/{second['id']}")
     results.equal("without links, the image does not exist for that project", links.call(ann, "GET", route).status, 404)

@@ -8,12 +8,24 @@ from lib import lost_chunks, remedy
 from lib.migration import clouds, migrate
 from lib.mirrors import Mirror, Site, codes, upload
 
+NAMED_MAX = 64  # a host names only so many of its losses
+
 
 def lose(site, *contents):
     site.cluster.settle()
     lost_chunks.remove([host["data_dir"] for host in site.cluster.hosts()], *(hashlib.sha256(data).hexdigest() for data in contents))
     remedy.on(site.cluster, "host1", "image", "verify", "--all")
-    lib.wait_for(lambda: len(site.must("GET", "/v1/image-faults")["images"]) == len(contents), 60)
+
+    def is_reported():
+        faults = site.must("GET", "/v1/image-faults")
+        return len(faults["images"]) == min(len(contents), NAMED_MAX) and faults["more_lost"] == (len(contents) > NAMED_MAX)
+    lib.wait_for(is_reported, 60)
+
+
+def checked(target, config):
+    """The exit code of --check, and {id: why} of the images that it objects to."""
+    code, out, _ = migrate(target.cluster, config, "--check", "-o", "json")
+    return code, {image["id"]: image["why"] for image in json.loads(out)["images"] if image["why"]}
 
 
 def migration(source, target, results):
@@ -26,10 +38,45 @@ def migration(source, target, results):
     for words in (["--check"], []):
         code, out, _ = migrate(target.cluster, config, *words)
         results.check(f"a run with {words} fails, and names the image", code == 1 and f"{lost} (lost): this cluster has lost" in out and whole not in out, out)
-    listed = json.loads(migrate(target.cluster, config, "--check", "-o", "json")[1])["images"]
-    results.equal("so does its JSON", [image["id"] for image in listed if image["why"]], [lost])
+    results.equal("so does its JSON", list(checked(target, config)[1]), [lost])
     target.cluster.tessera("host1", "backup", "fill", backups)
     results.check("the check passes when the data is back", lib.wait_until(lambda: migrate(target.cluster, config, "--check")[0] == 0, 60))
+
+
+def many_losses(source, target, results):
+    contents = [os.urandom(4096) for _ in range(NAMED_MAX + 3)]
+    lost = {upload(source, "lost", data) for data in contents}
+    upload(source, "whole", b"whole")
+    upload(source, "queued", None)
+    config = clouds(target.cluster.dir, old=source.cluster.rc("admin"))
+    results.equal("many images are migrated", migrate(target.cluster, config)[0], 0)
+    lose(target, *contents)
+    code, objections = checked(target, config)
+    results.equal("the check fails if the hosts cannot name all losses", code, 1)
+    results.equal("it names all of them, and no other image", set(objections), lost)
+
+
+def host_away(source, target, results):
+    """Only host3 stores data."""
+    for name in ("host1", "host2"):
+        target.cluster.tessera("host1", "drain", name, "--yes")
+    migrated, config = upload(source, "migrated", b"migrated"), clouds(target.cluster.dir, old=source.cluster.rc("admin"))
+    results.equal("an image is migrated to a single host", migrate(target.cluster, config)[0], 0)
+    target.cluster.stop("host3")
+    lib.wait_for(lambda: target.must("GET", "/v1/image-faults")["unavailable"], 60)
+    code, objections = checked(target, config)
+    results.equal("the check fails while that host is away", (code, list(objections)), (1, [migrated]))
+    results.check("it does not call the data lost", "out of service" in objections[migrated], objections[migrated])
+    target.cluster.start("host3")
+    results.check("it passes when the host is back", lib.wait_until(lambda: checked(target, config) == (0, {}), 60))
+    mirrored = upload(source, "mirrored", b"mirrored", tags=["second-site"])
+    results.equal("another image is mirrored", Mirror(source.cluster, target.cluster, source.cluster.host("host1")["api_url"]).run("--tag", "second-site")[0], 0)
+    target.cluster.stop("host3")
+    lib.wait_for(lambda: mirrored in target.must("GET", "/v1/image-faults")["unavailable"], 60)
+    result = json.loads(remedy.on(target.cluster, "host1", "mirror", "promote", "--all", "--yes", "-o", "json").stdout)
+    results.equal("a failover promotes it without its host", result["promoted"], [mirrored])
+    results.equal("and names it as unavailable", result["unavailable"], [mirrored])
+    results.equal("but not as lost", result["data_lost"], [])
 
 
 def failover(east, west, results):
@@ -68,8 +115,9 @@ def failback(east, west, results):
 
 def main():
     results = lib.Results("copies_lost")
-    for story in (migration, failover, failback):
-        with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as a, Site(second) as b:
+    for story in (migration, many_losses, host_away, failover, failback):
+        layout = {"hosts": 3, "settings": {"replicas": "1", "write_replicas": "1"}} if story is host_away else {"hosts": 1}
+        with lib.Cluster(hosts=1) as first, lib.Cluster(**layout) as second, Site(first) as a, Site(second) as b:
             story(a, b, results)
     return results.close()
 

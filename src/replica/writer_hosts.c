@@ -19,6 +19,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
+#include "tessera/replica/writer_full.h"
 
 enum { KEEP_ALIVE_MS = 5000 };
 
@@ -94,13 +95,36 @@ static bool is_irreplaceable(const struct writer_host *host)
     return hosts_beside(host) < writer_seals_if_full(host->w);
 }
 
+static bool is_essential(const struct writer_host *host)
+{
+    return is_irreplaceable(host) || (writer_host_whole(host) && hosts_left(host->w, false) == 1);
+}
+
 /* The writer may go on with a single host, but the activation then refuses the image, unless the
  * others are down. So a host is also worth waiting for if it is one of the last write_replicas. */
 bool writer_host_needed(const struct writer_host *host)
 {
-    const struct replica_writer *w = host->w;
-    return is_irreplaceable(host) || hosts_beside(host) < writer_write_replicas(w) ||
-           (writer_host_whole(host) && hosts_left(w, false) == 1);
+    return is_essential(host) || hosts_beside(host) < writer_write_replicas(host->w);
+}
+
+bool replica_writer_can_drop_any(const struct replica_writer *w)
+{
+    for (size_t i = 0; i < w->host_count; i++) {
+        if (w->hosts[i].failed == 0 && is_essential(&w->hosts[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool replica_writer_has_host(const struct replica_writer *w, uint64_t host)
+{
+    for (size_t i = 0; i < w->host_count; i++) {
+        if (w->hosts[i].failed == 0 && w->hosts[i].id == host) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* A spare may be a host that is down. Its failure does not change why it was needed. */

@@ -82,5 +82,7 @@ struct room_wait {
 };
 /* Whether the data of the image, which finds no room, should wait because others give way. */
 bool room_wait_more(struct room_wait *r, struct image_ctx *ctx, const char *image_id);
+/* Whether that call would take the room of an upload in pieces. */
+bool room_would_evict(struct image_ctx *ctx, const char *image_id);
 
 #endif

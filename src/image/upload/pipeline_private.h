@@ -63,8 +63,9 @@ struct pipeline {
     uint64_t received;
     struct reservation reservation;
     struct room_wait room_wait;
-    struct verifier *verifier; /* NULL: there is nothing to verify */
-    struct upload_hosts hosts; /* none: the data is not stored */
+    uint64_t full_since_ms, full_asked_ms; /* of the writer's present shortage; 0: it had none */
+    struct verifier *verifier;             /* NULL: there is nothing to verify */
+    struct upload_hosts hosts;             /* none: the data is not stored */
     struct replica_writer *writer;
     bool opened_writer, writer_full, sealing;
     bool in_place; /* it activates staged data, and `hosts` are those that it tried to add */

@@ -139,6 +139,19 @@ static bool pieces_give_way(struct image_ctx *ctx, struct meta_view *view, const
     return found || returning;
 }
 
+bool room_would_evict(struct image_ctx *ctx, const char *image_id)
+{
+    meta_view_auto_t *view = NULL;
+    if (ctx->pieces == NULL || meta_view_open(ctx->meta, &view) != 0) {
+        return false;
+    }
+    struct eviction e = {.image = image_id, .last = rank_of(view, image_id)};
+    bool found = e.last.image != NULL && pieces_each(view, NULL, consider_victim, &e) == 0 &&
+                 e.victim.id != NULL;
+    pieces_release(&e.victim);
+    return found;
+}
+
 bool room_returning(const struct image_ctx *ctx, struct meta_view *view)
 {
     int64_t deleted_at = meta_last_deletion(view);

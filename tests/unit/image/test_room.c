@@ -154,6 +154,60 @@ static void fill_disks(struct world *w)
     }
 }
 
+/* There are two hosts, and @full of them report that they have only @left bytes. */
+static void two_hosts(struct world *w, unsigned full, int64_t left)
+{
+    struct placement_host hosts[2];
+    for (unsigned i = 0; i < 2; i++) {
+        bool has_room = i + full < 2;
+        hosts[i] = (struct placement_host){.id = i + 1,
+                                           .up = true,
+                                           .image_role = true,
+                                           .cannot.store = !has_room,
+                                           .available_bytes = has_room ? INT64_C(1) << 29 : left,
+                                           .total_bytes = INT64_C(1) << 30,
+                                           .weight = 100};
+    }
+    cluster_load_set(w->load, hosts, 2);
+}
+
+/* The later upload gives way if images have filled the host, or if the other one is full too. */
+static void the_oldest_upload_does_not_wait_for_a_host_that_another_program_has_filled(void **state)
+{
+    (void)state;
+    static const struct {
+        unsigned full;
+        int64_t left;
+        bool waits;
+    } rows[] = {{1, 0, false}, {2, 0, true}, {1, RESERVE - 1, true}};
+    for (size_t i = 0; i < array_len(rows); i++) {
+        struct world w;
+        struct put oldest, later;
+        char id[40], id_later[40];
+        static uint8_t data[4096] = {'d'};
+        world_open(&w);
+        world_submit(&w, "{\"op\":\"host.state\",\"id\":3,\"state\":\"down\"}");
+        world_submit(&w, "{\"op\":\"host.state\",\"id\":4,\"state\":\"down\"}");
+        two_hosts(&w, 0, 0);
+        world_create(&w, raw_body, id);
+        world_create(&w, raw_body, id_later);
+        check_ok(put_start(&oldest, &w, id, -1));
+        check_ok(put_start(&later, &w, id_later, -1));
+        struct fs *disk = w.c.envs[2].fs;
+        sim_fs_limit(disk, (int64_t)sim_fs_used(disk) + 1);
+        two_hosts(&w, rows[i].full, rows[i].left);
+        put_bytes(&w, &oldest, data, sizeof(data));
+        image_upload_finish(oldest.upload, answer_cb, &oldest.done);
+        virtual_sleep(&w.c.v, 6000);
+        check(oldest.done.done != rows[i].waits);
+        image_upload_abort(later.upload);
+        sim_fs_limit(disk, 0);
+        check_ok(oldest.done.done ? oldest.done.status : world_wait(&w, &oldest.done));
+        world_is(&w, id, "active");
+        world_close(&w);
+    }
+}
+
 /* Sent again, the data goes to the others. Of data without a length, nobody knows that. */
 static void disks_that_fill_up_beside_others_with_room_are_a_passing_fault(void **state)
 {
@@ -252,9 +306,11 @@ static void an_announced_length_keeps_nobody_out(void **state)
     world_close(&w);
 }
 
-TEST_MAIN(cmocka_unit_test(a_sparse_image_longer_than_the_room_is_stored),
-          cmocka_unit_test(without_any_room_an_upload_is_refused_at_once),
-          cmocka_unit_test(without_room_for_a_second_replica_the_client_is_told_at_once),
-          cmocka_unit_test(disks_that_fill_up_beside_others_with_room_are_a_passing_fault),
-          cmocka_unit_test(hosts_that_run_full_are_replaced),
-          cmocka_unit_test(an_announced_length_keeps_nobody_out))
+TEST_MAIN(
+    cmocka_unit_test(a_sparse_image_longer_than_the_room_is_stored),
+    cmocka_unit_test(the_oldest_upload_does_not_wait_for_a_host_that_another_program_has_filled),
+    cmocka_unit_test(without_any_room_an_upload_is_refused_at_once),
+    cmocka_unit_test(without_room_for_a_second_replica_the_client_is_told_at_once),
+    cmocka_unit_test(disks_that_fill_up_beside_others_with_room_are_a_passing_fault),
+    cmocka_unit_test(hosts_that_run_full_are_replaced),
+    cmocka_unit_test(an_announced_length_keeps_nobody_out))

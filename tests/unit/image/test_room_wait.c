@@ -131,6 +131,24 @@ static void uploads_in_pieces_wait_for_sessions_that_began_later(void **state)
     world_close(&w);
 }
 
+static void asking_who_would_give_way_takes_no_room(void **state)
+{
+    static const char after[] = "00000000-0000-4000-8000-000000000002";
+    (void)state;
+    struct world w;
+    struct pieces_host host = {.piece_bytes = 50, .life_ms = 1000};
+    char id[40];
+    world_open(&w);
+    w.ctx.pieces = &host;
+    upload_begin(&w, "aa", id);
+    check(!room_would_evict(&w.ctx, id));
+    begin_in_pieces(&w, after, "9000000000000000");
+    check(room_would_evict(&w.ctx, id));
+    virtual_sleep(&w.c.v, 1000);
+    check(!has_yielded(&w, after));
+    world_close(&w);
+}
+
 static void an_upload_that_is_alone_does_not_wait(void **state)
 {
     (void)state;
@@ -203,6 +221,7 @@ static void of_many_uploads_several_give_up_at_once(void **state)
 TEST_MAIN(cmocka_unit_test(those_that_began_last_give_up_first),
           cmocka_unit_test(uploads_in_pieces_that_began_later_give_up),
           cmocka_unit_test(uploads_in_pieces_wait_for_sessions_that_began_later),
+          cmocka_unit_test(asking_who_would_give_way_takes_no_room),
           cmocka_unit_test(an_upload_that_is_alone_does_not_wait),
           cmocka_unit_test(an_upload_waits_for_the_room_of_a_deleted_image),
           cmocka_unit_test(nobody_waits_for_an_upload_that_does_not_end),

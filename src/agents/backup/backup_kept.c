@@ -77,7 +77,8 @@ static int examine_entry(void *arg, const char *name, bool is_dir)
     (void)backup_dir_path(s->dir, file.data, path);
     if (!is_dir) {
         bool in_order = s->folder[0] == '\0' && backup_folder_is_backup(name);
-        if (!in_order && !backup_folder_is_part(name)) {
+        /* Where locks are mandatory, as on SMB, our own lock would block the read. */
+        if (!in_order && !backup_folder_is_part(name) && strcmp(file.data, "lock") != 0) {
             examine_file(s, file.data, path);
         }
         return 0;

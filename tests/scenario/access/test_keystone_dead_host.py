@@ -2,7 +2,7 @@
 import pathlib
 
 import lib
-from lib import blame, machines
+from lib import blame, machines, remedy
 from lib.fake_keystone import FakeKeystone
 from lib.pairs import in_step
 
@@ -46,7 +46,7 @@ def after_a_takeover(site, results):
         survivor.must("host", "remove", dead.name, "--yes")
         blame.only(site, results, "the registered host was removed", [survivor.name], "CATALOG_HOST_DOWN", besides=ALONE)
         results.check("the public endpoint has not moved by itself", public_url(keystone).endswith(f":{dead.ports[0]}"))
-        survivor.must("keystone", "register")
+        remedy.mend(site, results, "CATALOG_HOST_DOWN", survivor.name)
         results.check("the command moves it", public_url(keystone).endswith(f":{survivor.ports[0]}"))
         results.check("then all is well", lib.wait_until(lambda: set(answers(survivor).values()) == {"yes"} and not warned_hosts(survivor), 30, 0.3))
 

@@ -1,7 +1,7 @@
 """A drill on a spare that was not reset must not pass on the backup of the last drill. A real restore continues with its backup."""
 import pathlib
 
-from lib import machines
+from lib import machines, remedy
 
 
 def back_up(host, folder):
@@ -22,6 +22,7 @@ def second_drill(site, results):
     def check_refused(what, target):
         code, said = spare.command("restore", target, "--drill", "--yes")
         results.check(f"{what} is refused, with the remedy", code == 3 and "tessera host reset" in said, said)
+        return said
 
     check_refused("a drill of the directory with a newer backup", folder)
     check_refused("a drill of that backup", new)
@@ -31,9 +32,13 @@ def second_drill(site, results):
     check_refused("a drill beside a newer backup that is damaged", folder)
     new.write_bytes(whole)
     old.unlink()
-    check_refused("a drill whose old backup was pruned", folder)
-    said = spare.reset().start().must("restore", folder, "--drill")
+    refusal = check_refused("a drill whose old backup was pruned", folder)
+    remedy.follow(site, results, "still part of a drill with another backup", refusal, spare.name)
+    said = spare.must("restore", folder, "--drill")
     results.check("after a reset, the drill takes the new backup", new.name in said and spare.serves(image), said)
+    newest = back_up(host, folder)
+    remedy.follow(site, results, "still part of an earlier drill", check_refused("the next night's drill", folder), spare.name)
+    results.check("it then takes that night's backup", newest.name in spare.must("restore", folder, "--drill"))
     next(folder.glob("chunks/*/*")).unlink()
     code, said = spare.reset().start().command("restore", folder, "--drill")
     results.check("it fails if only the spare's disk has an image's data", code == 1 and "lacks data of image" in said, said)

@@ -207,7 +207,10 @@ def links(site, results):
     old, new, own, image = superseded(site, virtual_ip="192.0.2.100/24", virtual_ip_interface="none")
     meet(results, old.start())
     code, said = old.command("image", "link", own[0])
-    results.check("it makes no link, which it would not serve", code != 0 and "image export" in said, said)
+    results.check("it makes no link, which it would not serve", code != 0, said)
+    folder = pathlib.Path(site.dir, "rescued")
+    remedy.follow(site, results, "so this one serves no links", said, old.name, IMAGE=own[0], DIRECTORY=folder)
+    results.check("the advised export has the data", any(path.read_bytes() == own[1] for path in folder.rglob("*") if path.is_file()))
     results.check("the other host's links name the virtual IP", "//192.0.2.100:" in new.must("image", "link", image[0]))
 
 

@@ -1,4 +1,4 @@
-"""A real Keystone (Debian's python3-keystone), started by a test for itself: SQLite, Fernet tokens, plain HTTP on
+"""A real Keystone (Debian's python3-keystone), started by a test for itself: SQLite, Fernet tokens, HTTP or HTTPS on
 loopback, everything in a folder of its own. Nothing of it is Tessera's.
 
     with RealKeystone() as keystone:
@@ -26,7 +26,7 @@ import urllib.error
 import urllib.request
 
 import lib
-from lib import clients
+from lib import clients, pki
 from lib.clients import PYTHON
 
 REGION = "RegionOne"
@@ -35,11 +35,12 @@ START_SECONDS = 300  # loading it takes minutes on a busy machine
 
 # Serves the WSGI application with a thread a connection and HTTP/1.1 (kept connections), as a real front end does.
 SERVE = """
-import contextlib, os, sys, threading, traceback
+import contextlib, os, ssl, sys, threading, traceback
 import flask
 from werkzeug import serving
 from keystone.server.wsgi import initialize_public_application
-address, port = sys.argv.pop(1), int(sys.argv.pop(1))
+address, port, *certificate = sys.argv[1:]
+del sys.argv[1:]
 class Handler(serving.WSGIRequestHandler):
     protocol_version = "HTTP/1.1"
     def log(self, type, message, *args):
@@ -50,7 +51,12 @@ def application(environ, start_response):
     # SQLite refuses the second of two writers that have both read before. Logins write, too.
     with contextlib.nullcontext() if environ["REQUEST_METHOD"] in ("GET", "HEAD") else writing:
         return keystone(environ, start_response)
-serving.make_server(address, port, application, threaded=True, request_handler=Handler).serve_forever()
+server = serving.make_server(address, int(port), application, threaded=True, request_handler=Handler)
+if certificate:
+    server.ssl_context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    server.ssl_context.load_cert_chain(*certificate)
+    server.socket = server.ssl_context.wrap_socket(server.socket, server_side=True, do_handshake_on_connect=False)
+server.serve_forever()
 """
 
 # Loading Keystone takes seconds, which this pays once for all commands.
@@ -120,7 +126,8 @@ def made_once(service, make, *sources):
 class RealKeystone:
     """Use it as a context."""
 
-    def __init__(self, expiration=3600, address="127.0.0.1", more=""):
+    def __init__(self, expiration=3600, address="127.0.0.1", more="", authority=None):
+        self.authority = authority  # a pki.Certificate; with it, the service speaks HTTPS
         self.more = more  # further sections of keystone.conf
         self.address = address
         self.expiration = expiration  # seconds that a token lives; a change counts from the next start on
@@ -131,7 +138,7 @@ class RealKeystone:
 
     @property
     def base(self):
-        return f"http://{self.address}:{self.port}"
+        return f"{'https' if self.authority else 'http'}://{self.address}:{self.port}"
 
     @property
     def url(self):
@@ -192,8 +199,12 @@ class RealKeystone:
         """Starts the service, and returns when it answers."""
         self.write_config()
         environment = {**os.environ, "OS_KEYSTONE_CONFIG_FILES": os.path.join(self.dir, "keystone.conf")}
+        words = [self.address, str(self.port)]
+        if self.authority:
+            certificate = pki.Certificate(os.path.join(self.dir, "tls"), "keystone", self.authority, names=[f"IP:{self.address}"])
+            words += [certificate.file, certificate.key]
         with open(os.path.join(self.dir, "stderr.log"), "ab") as log:
-            self.process = subprocess.Popen([PYTHON, "-c", SERVE, self.address, str(self.port)], stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen([PYTHON, "-c", SERVE, *words], stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, env=environment)
         end = time.monotonic() + START_SECONDS
         while True:
@@ -237,7 +248,8 @@ class RealKeystone:
             fields["X-Auth-Token"] = token or self.admin_token()
         request = urllib.request.Request(self.base + path, method=method, headers=fields,
                                          data=json.dumps(body).encode() if body is not None else None)
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        tls = [urllib.request.HTTPSHandler(context=lib.trusting(self.authority.file))] if self.authority else []
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), *tls)
         try:
             with opener.open(request, timeout=timeout) as reply:
                 code, got, data = reply.status, reply.headers, reply.read()
@@ -298,7 +310,7 @@ class RealKeystone:
             os.chmod(secret, 0o600)
             f.write("glance-secret\n")
         return {"identity": "keystone", "keystone_url": self.base, "keystone_username": "glance",
-                "keystone_password_file": secret, **more}
+                "keystone_password_file": secret, **({"keystone_ca_file": self.authority.file} if self.authority else {}), **more}
 
     def revoke(self, token):
         self.call("DELETE", "/v3/auth/tokens", headers={"X-Subject-Token": token})

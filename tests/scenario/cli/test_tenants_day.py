@@ -197,7 +197,8 @@ def out_of_a_backup(cluster, results, admin, ann, bob):
     results.equal("and how it goes back", ann.fields(done.stdout.strip(), "owner"), [demo])
     results.equal("--owner takes a name", json.loads(admin("tessera image import out --new-id --owner demo --json"))["owner"], demo)
     admin.refused("tessera image import out --new-id --owner nobody", 3, "no project")
-    results.equal("the owner's own import needs no remark", ann.run("tessera image import out --new-id").stderr, "")
+    said = ann.run("tessera image import out --new-id").stderr
+    results.equal("the owner's own import needs only the remark about its namesakes", ["newest of its name" in line for line in said.splitlines()], [True])
 
 
 def domain_administrator(cluster, results, admin):

@@ -9,10 +9,10 @@
 #include "agents/copy/migrate/closing.h"
 #include "agents/copy/mirror/chunks.h"
 #include "agents/copy/mirror/mirror.h"
-#include "cli/change.h"
 #include "cli/migrate/migration.h"
 #include "cli/mirror/commands.h"
 #include "cli/mirror/report.h"
+#include "cli/mirror/take_back.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
@@ -129,29 +129,6 @@ static int remember(const struct mirror *mi, struct site_link *here, struct err 
     return mirror_tell(here, mi->source.cluster, event, more, NULL, err);
 }
 
-/* Both sites type the same command on the way back, so the wrong one may easily come first. */
-static int confirm_taking_back(struct mirror *mi, struct worker *w, struct err *err)
-{
-    json_auto_t *images = json_array();
-    int rv = mirror_find_taken_back(w, images, err);
-    if (rv != 0 || json_array_size(images) == 0) {
-        return rv;
-    }
-    mirror_report_taken_back(mi, images);
-    change_auto_t c = {.yes = mi->yes, .dry_run = mi->m.dry_run, .provisional = true};
-    change_question(&c, CHANGE_NEEDS_YES,
-                    "The promoted images become read-only copies of those at %s again.", mi->from);
-    int code = change_ask(&c);
-    mi->declined = code != CLI_OK;
-    if (mi->declined) {
-        (void)fputs("No promotion was taken back. Only access that the source has closed was "
-                    "closed here too.\n",
-                    stderr);
-        return err_set(err, code == CLI_USAGE ? TSR_EINVAL : TSR_ECANCELED, "there was no yes");
-    }
-    return 0;
-}
-
 static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
 {
     struct worker w = migration_worker(&mi->m);
@@ -169,7 +146,7 @@ static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
                      "no images of this cluster in a failover");
     }
     if (rv == 0) {
-        rv = confirm_taking_back(mi, &w, err);
+        rv = take_back_confirm(mi, &w, err);
     }
     if (rv == 0 && !mi->m.dry_run) {
         rv = remember(mi, &w.target, err);

@@ -13,6 +13,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
+#include "tessera/client/observer.h"
 
 struct session {
     struct site site;
@@ -169,6 +171,7 @@ static int move_state(struct move *m, const char *id, const json_t *have, json_t
         return err_wrap(&s->err, rv, id);
     }
     json_array_append_new(m->moved, json_string(id));
+    observer_tell(NOTICE_DONE, "Changed the owner or the members of image %s.", id);
     if (!recorded || !json_bool(record, "promoted", false)) {
         return 0;
     }
@@ -203,6 +206,9 @@ static int move_image(void *arg, const json_t *image)
 {
     struct move *m = arg;
     json_auto_t *have = NULL;
+    if (interrupt_came()) {
+        return err_set(&m->s->err, TSR_ECANCELED, "interrupted");
+    }
     int rv = state_read(&m->s->link, image, &have, &m->s->err);
     if (rv != 0) {
         return rv;
@@ -376,6 +382,32 @@ static int name_deleted(struct session *s, struct cli *cli, const json_t *before
     return code == CLI_OK && json_array_size(ids) > 0 ? CLI_FAILED : code;
 }
 
+static void print_moved(const char *project, json_t *moved, json_t *deleted)
+{
+    json_auto_t *out =
+        json_pack("{s:s?,s:O,s:O}", "project", project, "images", moved, "deleted_images", deleted);
+    print_json(out);
+    (void)fflush(stdout);
+}
+
+/* After a failure or a signal, it still tells which images have moved. */
+static int change_pairs(struct session *s, const struct cli *cli, const json_t *pairs,
+                        const char *project, json_t *moved)
+{
+    int rv = 0;
+    interrupt_hold();
+    for (size_t i = 0; i < json_array_size(pairs) && rv == 0; i++) {
+        rv = change_pair(s, json_array_get(pairs, i), project, moved);
+    }
+    if ((rv != 0 || interrupt_came()) && cli->json && json_array_size(moved) > 0) {
+        json_auto_t *none = json_array();
+        print_moved(project, moved, none);
+    }
+    int code = rv == 0 ? CLI_OK : migration_say(&s->err);
+    interrupt_release();
+    return code;
+}
+
 static int set_partner(struct cli *cli, bool paired)
 {
     struct session s __attribute__((cleanup(session_close))) = {0};
@@ -394,17 +426,13 @@ static int set_partner(struct cli *cli, bool paired)
         rv = find_partner(&s, json_array_get(found, i), cli->argv[1], &project);
     }
     json_auto_t *before = json_deep_copy(found), *deleted = json_array();
-    for (size_t i = 0; i < json_array_size(found) && rv == 0; i++) {
-        rv = change_pair(&s, json_array_get(found, i), project, moved);
-    }
-    if (rv != 0) {
-        return migration_say(&s.err);
+    code = rv == 0 ? change_pairs(&s, cli, found, project, moved) : migration_say(&s.err);
+    if (code != CLI_OK) {
+        return code;
     }
     code = name_deleted(&s, cli, before, project, deleted);
     if (cli->json) {
-        json_auto_t *out = json_pack("{s:s?,s:O,s:O}", "project", project, "images", moved,
-                                     "deleted_images", deleted);
-        print_json(out);
+        print_moved(project, moved, deleted);
     } else if (!cli->quiet) {
         printf("The project is %s. That changed the owner or the members of %s.\n",
                paired ? "paired" : "unpaired",

@@ -1,9 +1,30 @@
 """The questions of `migrate glance --delete`, `mirror promote --all` and `mirror --adopt`: what they name, and what a no and a yes cover."""
+import contextlib
 import json
 import os
+import socket
 
 import lib
 from lib import mirrors, questions, remedy
+from lib.request_gate import RequestGate
+
+
+class VanishingHost(RequestGate):
+    """Passes on the second request that begins with @words, and then answers no more. The engines send many requests on one connection."""
+
+    def __init__(self, cluster, words):
+        self.fatal, self.seen = words, 0
+        super().__init__(os.path.join(cluster.dir, "requests"), cluster.host("host1")["admin_socket"])
+
+    def pass_on(self, source, target):  # pylint: disable=arguments-differ
+        with contextlib.suppress(OSError):
+            while data := source.recv(64 * 1024):
+                self.seen += data.startswith(self.fatal)
+                if self.seen == 2:
+                    os.unlink(self.path)
+                    source.shutdown(socket.SHUT_RDWR)
+                target.sendall(data)
+            target.shutdown(socket.SHUT_WR)
 
 
 def answer(cluster, words, reply, meanwhile=lambda: None, config=""):
@@ -46,6 +67,12 @@ def migration(results, glance, target, there, here):
     results.equal("a yes deletes only what was shown", exist(first, second, late), [False, True, True])
     results.check("and says what went", f"({first}) was deleted" in talk.output, talk.output)
 
+    gate = VanishingHost(target, b"PATCH /v2/images")
+    owner = here.show(late).json()["owner"]
+    theirs = next(pair["source_project"] for pair in pairs()["pairs"] if pair.get("project") == owner)
+    done = remedy.tessera("project", "unpair", theirs, "--json", socket=gate.path)
+    results.check("`project unpair` tells what has moved before a failure", done.returncode != 0 and len(json.loads(done.stdout or "{}").get("images", [])) == 1, str(done))
+
 
 def promotion(results, east, west, there, here):
     def copies():
@@ -62,6 +89,7 @@ def promotion(results, east, west, there, here):
     results.equal("the question names the source, and a no promotes nothing", (talk.code, mirror.url in talk.question, copies()), (3, True, {shown}))
     talk = answer(west, "mirror promote --all", "y", arrives)
     results.equal("a yes leaves a later copy, and names it", (copies(), late[0] in talk.later), (set(late), True))
+    results.check("each promoted image gets a line", f"({shown}) was promoted" in talk.output, talk.output)
 
     remedy.on(west, "host1", "image", "set", shown, "--name", "changed")
     code, _, said = mirror.run("--adopt")
@@ -69,6 +97,24 @@ def promotion(results, east, west, there, here):
     talk = answer(west, "mirror --from source --adopt", "n", config=mirror.config)
     results.check("nor does a no", talk.code == 3 and shown in talk.question and "Nothing was changed" not in talk.later, str(talk))
     results.equal("so the change made here stays", (here.show(shown).json()["name"], shown in copies()), ("changed", False))
+
+    def meanwhile():
+        remedy.on(west, "host1", "image", "set", shown, "--name", "changed again")
+        remedy.on(west, "host1", "mirror", "promote", late[0])
+        remedy.on(west, "host1", "image", "set", late[0], "--name", "ours now")
+
+    remedy.on(east, "host1", "image", "set", late[0], "--name", "renamed")  # so that the run has work with this copy
+    talk = answer(west, "mirror --from source --adopt", "y", meanwhile, mirror.config)
+    results.equal("a yes takes back no image that has changed since the question", here.show(shown).json()["name"], "changed again")
+    results.equal("nor one that was promoted since", here.show(late[0]).json()["name"], "ours now")
+    results.check("and the run fails, and names the image", talk.code == 1 and shown in talk.later, str(talk))
+    talk = answer(west, "mirror --from source --adopt", "y", config=mirror.config)
+    results.equal("a yes takes back what is unchanged", (talk.code, here.show(shown).json()["name"], shown in copies()), (0, "shown", True))
+
+    gate = VanishingHost(west, b"DELETE /v1/mirror/images")
+    done = remedy.tessera("mirror", "promote", shown, late[0], socket=gate.path)
+    results.check("a lost reply is an unknown outcome, after the known ones", done.returncode != 0 and f"({shown}) was promoted" in done.stdout and
+                  f'unknown whether image "renamed" ({late[0]})' in done.stderr, str(done))
 
 
 def body(source, results):

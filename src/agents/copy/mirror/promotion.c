@@ -5,6 +5,7 @@
 #include "agents/copy/migrate/lost_data.h"
 #include "agents/copy/migrate/state.h"
 #include "agents/copy/mirror/mirror.h"
+#include "tessera/base/quote.h"
 #include "tessera/client/interrupt.h"
 #include "tessera/client/observer.h"
 #include "tessera/client/retry.h"
@@ -130,10 +131,19 @@ static int promote_one(struct site_link *here, const json_t *faults, const json_
     json_t *listed = json_object_get(mark, "id");
     char path[128];
     (void)snprintf(path, sizeof(path), "/v1/mirror/images/%.64s", id);
-    int rv = migration_code(site_call(here, "DELETE", path, NULL, NULL, err));
-    if (rv != 0) {
-        return rv;
+    char name[256];
+    struct err why = {0};
+    int status = site_call(here, "DELETE", path, NULL, NULL, &why);
+    (void)quote_log(json_str_or(mark, "name", ""), name, sizeof(name));
+    if (status < 0 || status >= 300) {
+        /* A call is repeated, so even a refused connection may have followed a lost reply. */
+        bool unknown = status < 0 || status >= 500;
+        return err_set(err, why.code,
+                       unknown ? "it is unknown whether image \"%.80s\" (%s) was promoted: %s"
+                               : "image \"%.80s\" (%s) was not promoted: %s",
+                       name, id, why.msg);
     }
+    observer_tell(NOTICE_DONE, "Image \"%s\" (%s) was promoted.", name, id);
     (void)json_array_append(json_arr(result, "promoted"), listed);
     complete_base(here, mark);
     if (json_str(mark, "gone") != NULL) {

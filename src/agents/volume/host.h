@@ -103,6 +103,8 @@ int volumes_make_room(struct volume_host *h, struct err *err);
 
 /* retire.c. */
 int volume_retire(struct volume_host *h, struct volume *v, bool accept_loss, struct err *err);
+/* Whether volume_retire moves the data first. */
+bool volume_can_drain(const struct volume_host *h, const struct volume *v);
 /* The next step for a volume that is DRAINING or RELEASED. After the last one it is gone. */
 int volume_retire_step(struct volume_host *h, struct volume *v, struct err *err);
 /* Detaches, deletes and forgets it. */

@@ -80,14 +80,19 @@ static int drain(struct volume_host *h, struct volume *v, struct err *err)
     return record_enter(v, VOLUME_DRAINING, err);
 }
 
+bool volume_can_drain(const struct volume_host *h, const struct volume *v)
+{
+    return host_disk_is(h, v, "ok") || host_disk_is(h, v, "draining") ||
+           host_disk_is(h, v, "drained");
+}
+
 int volume_retire(struct volume_host *h, struct volume *v, bool accept_loss, struct err *err)
 {
     int rv = volume_refresh(h, v, err);
     if (rv != 0 && rv != TSR_EGONE) {
         return rv;
     }
-    if (host_disk_is(h, v, "ok") || host_disk_is(h, v, "draining") ||
-        host_disk_is(h, v, "drained")) {
+    if (volume_can_drain(h, v)) {
         return drain(h, v, err);
     }
     bool ours = rv == 0 && (volume_is_attached(v) || host_owns(h, v->cloud));

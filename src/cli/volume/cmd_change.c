@@ -45,19 +45,35 @@ static struct volume *choose(const struct volume_host *h, const char *word, stru
 
 /* --- grow ----------------------------------------------------------------------------------- */
 
+/* Without a size, a repeated command would grow the volume by half once more. */
+static int extend(struct volume_host *h, struct volume *v, int64_t gib, struct err *err)
+{
+    static char hint[ERR_MSG_SIZE];
+    char unknown[160];
+    (void)snprintf(
+        unknown, sizeof(unknown),
+        "it is unknown whether volume %s was extended: repeat this with the size %lldGiB", v->id,
+        (long long)gib);
+    (void)snprintf(hint, sizeof(hint), "\ntessera: interrupted: %s\n", unknown);
+    interrupt_say(hint);
+    int rv = volume_extend(h, v, gib, err);
+    return rv != 0 && rv == h->cinder.down.code ? err_wrap(err, rv, unknown) : rv;
+}
+
 static int grow(struct volume_host *h, const char *word, const char *size, struct err *err)
 {
     struct volume *v = choose(h, word, err);
     if (v == NULL) {
         return TSR_ENOENT;
     }
-    int64_t gib = volume_next_size(h, v);
+    int64_t before_gib = v->size_gib, gib = volume_next_size(h, v);
     int rv = size != NULL ? volume_settings_parse_size(size, &gib, err) : 0;
     if (rv != 0) {
         return rv;
     }
     rv = reconcile_volume(h, v, err);
-    if (rv != 0 || (size != NULL && gib == v->size_gib)) {
+    bool resumed = v->size_gib > before_gib && v->size_gib >= gib; /* an earlier command's growth */
+    if (rv != 0 || (size != NULL ? gib == v->size_gib : resumed)) {
         return rv;
     }
     if (!v->serves) {
@@ -69,7 +85,7 @@ static int grow(struct volume_host *h, const char *word, const char *size, struc
                        "volume %s has %lld GiB, and can only grow, up to size_max (%lld GiB)",
                        v->id, (long long)v->size_gib, (long long)h->settings.size_max_gib);
     }
-    return volume_extend(h, v, gib, err);
+    return extend(h, v, gib, err);
 }
 
 static int add(struct volume_host *h, struct err *err)
@@ -91,6 +107,8 @@ static int add(struct volume_host *h, struct err *err)
     if (count >= h->settings.count_max) {
         return err_set(err, TSR_ETOOBIG, "this host has as many volumes as count_max allows");
     }
+    interrupt_say(
+        "\ntessera: interrupted. If the volume was created, the next sync puts it to use\n");
     return volumes_add(h, err);
 }
 
@@ -141,8 +159,26 @@ static void report_stall(const struct volume_host *h, const char *id, char outpu
 
 struct retirement {
     const char *config;
+    bool accept_loss;
     char id[UUID_TEXT + 1];
 };
+
+/* What volume_retire would do now. The words follow the volume's name in the question. */
+static const char *describe_retirement(struct volume_host *h, struct volume *v, bool accept_loss)
+{
+    if (volume_can_drain(h, v)) {
+        return "is deleted after its data has moved to the other disks of this host";
+    }
+    int rv = volume_refresh(h, v, NULL);
+    if (rv == TSR_EGONE || (rv == 0 && !volume_is_attached(v) && !host_owns(h, v->cloud))) {
+        return "no longer belongs to this host. It is only forgotten here, and none of its data is "
+               "moved";
+    }
+    return accept_loss ? "cannot be read, so none of its data is moved. It is deleted for good, "
+                         "even if it has the only copy of an image"
+                       : "cannot be read, so none of its data is moved. It is deleted, unless it "
+                         "may have the only copy of an image";
+}
 
 /* The host is closed again before the question, so that its timer can go on meanwhile. */
 static int select_volume(struct change *c)
@@ -150,17 +186,16 @@ static int select_volume(struct change *c)
     struct retirement *r = c->arg;
     struct volume_host h;
     struct err err = {0};
-    const struct volume *v =
+    struct volume *v =
         begin(&h, c->cli, r->config, &err) == 0 ? choose(&h, c->cli->argv[0], &err) : NULL;
     if (v == NULL) {
         return end(c->cli, &h, err.code, &err);
     }
     (void)str_copy(r->id, sizeof(r->id), v->id);
-    change_add(c, v->id, NULL, NULL, "volume %s", v->id);
-    change_question(c, CHANGE_ASKS_PERSON,
-                    "The data of volume %s at %s moves to the other disks of this host, and the "
-                    "volume is deleted.",
-                    v->id, v->dir);
+    const char *effect = describe_retirement(&h, v, r->accept_loss);
+    change_add(c, v->id, NULL, json_string(effect), "volume %s", v->id);
+    change_question(c, CHANGE_ASKS_PERSON, "Volume %s at %s of host %s %s.", v->id, v->dir,
+                    json_str_or(h.daemon, "host", "?"), effect);
     host_close(&h);
     return CLI_OK;
 }
@@ -169,8 +204,7 @@ int cmd_volume_retire(struct cli *cli)
 {
     const char *config = cli_option(cli, "--config");
     static const struct change_verb verb = {.done = "retired", .select = select_volume};
-    bool accept_loss = cli_flag(cli, "--accept-data-loss");
-    struct retirement r = {.config = config};
+    struct retirement r = {.config = config, .accept_loss = cli_flag(cli, "--accept-data-loss")};
     change_auto_t c = {.cli = cli, .verb = &verb, .arg = &r, .yes = cli_flag(cli, "--yes")};
     const char *id = r.id;
     char output[ERR_MSG_SIZE] = "";
@@ -181,7 +215,7 @@ int cmd_volume_retire(struct cli *cli)
         return code != CLI_OK ? code : CLI_REFUSED;
     }
     struct volume *v = begin(&h, cli, config, &err) == 0 ? choose(&h, id, &err) : NULL;
-    if (v == NULL || volume_retire(&h, v, accept_loss, &err) != 0) {
+    if (v == NULL || volume_retire(&h, v, r.accept_loss, &err) != 0) {
         return end(cli, &h, err.code, &err);
     }
     interrupt_say("the drain goes on, and the timer deletes the volume after it");
@@ -291,5 +325,6 @@ int cmd_volume_adopt(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = begin(&h, cli, config, &err);
+    interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
     return end(cli, &h, rv != 0 ? rv : adopt(&h, cli->argv[0], is_off, &err), &err);
 }

@@ -18,14 +18,15 @@ class Talk:
     output: str
 
 
-def answer(words, reply, meanwhile=lambda: None, **options):
-    """Only standard input is the terminal, so the test sees which stream has what. meanwhile() runs while the question is open."""
+def answer(words, reply, meanwhile=lambda: None, through=(), **options):
+    """Only standard input is the terminal, so the test sees which stream has what. meanwhile() runs while the question is open.
+    @through is a program that starts the command."""
     keyboard, terminal = pty.openpty()
     with contextlib.ExitStack() as stack:
         stack.callback(os.close, keyboard)
         stack.callback(os.close, terminal)
-        command = stack.enter_context(subprocess.Popen(["timeout", "--foreground", "90", os.path.join(lib.BIN, "tessera"), *words], stdin=terminal,
-                                                       stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options))
+        command = stack.enter_context(subprocess.Popen(["timeout", "--foreground", "90", *through, os.path.join(lib.BIN, "tessera"), *words],
+                                                       stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options))
         before = b""
         while not any(prompt in before for prompt in PROMPTS) and (more := os.read(command.stderr.fileno(), 4096)):
             before += more

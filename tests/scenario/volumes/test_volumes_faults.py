@@ -4,7 +4,7 @@ import select
 import sys
 
 import lib
-from lib import real_cinder, remedy, volume_steps
+from lib import questions, real_cinder, remedy, volume_steps
 from lib.real_cinder import tool
 from lib.volume_steps import one_host, run_killed, script
 from lib.volumes import Volumes, refused
@@ -126,6 +126,34 @@ def deleted(site, results, cinder, proxy):
         results.equal("retiring it ends the warning", volumes.run("sync"), (0, ""))
 
 
+def reports(site, results, cinder, proxy):
+    def retire(reply, meanwhile=lambda: None):
+        return questions.answer(["--socket", volumes.socket, "volume", "retire", volume, "--accept-data-loss", "--config", volumes.config], reply, meanwhile)
+
+    def fails():
+        volumes.unmount()
+        lib.wait_for(lambda: volumes.disk(volume)["state"] != "ok", 60, 0.2)
+
+    with one_host(site, cinder, proxy) as (host, volumes):
+        volumes.must("sync")
+        (volume,) = volumes.mounts()
+        run_killed(volumes, proxy, 1, "grow", volume)
+        code, said = volumes.run("grow", volume)
+        results.equal("a repeated growth finishes the first, and succeeds", (code, volumes.gib(volume)), (0, 2))
+        proxy.hook = lambda method, *_: (504, {}) if method == "POST" else None
+        code, said = volumes.run("grow", volume)
+        proxy.hook = None
+        results.check("a lost reply is an unknown outcome", code == 4 and "unknown whether" in said and "3GiB" in said, said)
+
+        host.upload(1)
+        talk = retire("y", fails)
+        results.check("the question names the host, and says that the data moves", host.name in talk.question and "has moved" in talk.question, str(talk))
+        results.equal("that yes deletes no volume that has failed meanwhile", (talk.code, len(cinder.all("volumes"))), (3, 1))
+        if cinder.all("volumes"):
+            talk = retire("n")
+            results.check("the next question says that the data is lost", "none of its data is moved" in talk.question, str(talk))
+
+
 def remedies(site, results, cinder, proxy):
     with one_host(site, cinder, proxy) as (host, volumes):
         volumes.must("sync")
@@ -214,5 +242,5 @@ def adoption(site, results, cinder, proxy):
 
 if __name__ == "__main__":
     with real_cinder.RealCinder() as service:
-        sys.exit(volume_steps.run("volumes_faults", [unusable, other_disks, deleted, remedies, without_extension, adoption, kills, os_brick],
+        sys.exit(volume_steps.run("volumes_faults", [unusable, other_disks, deleted, reports, remedies, without_extension, adoption, kills, os_brick],
                                   cinder=service, proxy=real_cinder.Proxy(service)))

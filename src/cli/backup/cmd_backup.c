@@ -228,6 +228,15 @@ static int create_without_data(struct creation *c, const char *target, struct ru
     return rv;
 }
 
+/* Standard output stays one line, which names the new backup. */
+static void tell_deleted(const struct backup_prune *prune, const char *file)
+{
+    char name[600];
+    (void)prune;
+    (void)fprintf(stderr, "tessera: deleted the old backup %s\n",
+                  quote_log(file, name, sizeof(name)));
+}
+
 int cmd_backup_create(struct cli *cli)
 {
     struct creation c = {.cli = cli,
@@ -242,6 +251,7 @@ int cmd_backup_create(struct cli *cli)
         return CLI_USAGE;
     }
     const char *target = cli->argv[0];
+    c.prune.tell = cli->quiet ? NULL : tell_deleted;
     run.subject = run_report_path(target, subject);
     return data ? create_with_data(&c, target, init, &run) : create_without_data(&c, target, &run);
 }

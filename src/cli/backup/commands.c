@@ -36,12 +36,13 @@ const struct cli_command cli_backup_commands[] = {
     {
         .name = "backup schedule",
         .operands = "[DIRECTORY]",
-        .layout = "[DIRECTORY] * [--with-secrets|--without-secrets] [--off]",
+        .layout = "[DIRECTORY] * [--with-secrets|--without-secrets] [--off] [--yes]",
         .group = CLI_GROUP_BACKUP,
         .help = "Set up or show the nightly backup with image data",
         .details = "Run this as root on one host. It prepares the directory, starts the timers of "
                    "the backup and of its weekly verification, and makes the first backup. What "
-                   "you do not name stays as it is. Without arguments it shows the schedule.",
+                   "you do not name stays as it is. Without arguments it shows the schedule. "
+                   "It asks before it sets rules that do not keep all backups of the directory.",
         .options = CLI_OPTIONS(
             CLI_VALUE("--at", "HH:MM",
                       "Begin within half an hour of this local time (default: 03:00)"),
@@ -53,7 +54,8 @@ const struct cli_command cli_backup_commands[] = {
                 "--with-secrets",
                 "Include passwords and keys, so that users and clients work on after a restore"),
             CLI_FLAG("--without-secrets", "Leave them out (default)"),
-            CLI_FLAG("--off", "Stop the timers, and keep the backups")),
+            CLI_FLAG("--off", "Stop the timers, and keep the backups"),
+            CLI_FLAG("--yes", "Do not ask on a terminal")),
         .examples = CLI_EXAMPLES("tessera backup schedule /srv/backups",
                                  "tessera backup schedule --at 22:00 --keep-monthly 12"),
         .run = cmd_backup_schedule,

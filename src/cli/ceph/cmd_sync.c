@@ -345,6 +345,8 @@ static int pass(struct sync *s)
         report(s, false);
         await_news(s, &o);
     }
+    (void)fputs("tessera: interrupted, so the pool may lack copies. The next run continues\n",
+                stderr);
     return CLI_FAILED;
 }
 

@@ -5,13 +5,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/cli.h"
+#include "cli/change.h"
 #include "cli/cluster/commands.h"
 #include "cli/health/checklist.h"
 #include "cli/host/sandbox.h"
 #include "tessera/base/hosts.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/model/reason.h"
 
 enum { READY_WAIT_MS = 60000, GONE_MS = 15000, ADDRESS_WAIT_MS = 15000, POLL_MS = 100 };
@@ -238,15 +239,20 @@ static int form(struct cli *cli, const char *path, const json_t *body, bool has_
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cli_call(cli, "POST", path, body, answer_out);
+    const struct change_request request = {"this host", NULL, "made part of the cluster",
+                                           "POST",      path, body};
+    rv = change_send(cli, &request, answer_out);
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cli_wait_ready(cli);
-    if (!cli->json) {
+    if (!cli->json) { /* the password is shown only once, and the wait can be long */
         print_formed(*answer_out);
     }
-    return rv;
+    bool withheld = cli->json && json_str(*answer_out, "admin_password") != NULL;
+    interrupt_say(withheld ? "\ntessera: interrupted, but the cluster was formed. The password of "
+                             "user admin was not shown, so reset it\n"
+                           : "\ntessera: interrupted, but this host is part of the cluster\n");
+    return cli_wait_ready(cli);
 }
 
 int cmd_cluster_init(struct cli *cli)
@@ -335,7 +341,9 @@ int cmd_cluster_token(struct cli *cli)
         (void)json_set_int(body, "uses", uses);
     }
     int rv = cli_connect(cli);
-    if (rv == CLI_OK && (rv = cli_call(cli, "POST", "/v1/join-tokens", body, &answer)) == CLI_OK) {
+    const struct change_request request = {"a token",         NULL, "made", "POST",
+                                           "/v1/join-tokens", body};
+    if (rv == CLI_OK && (rv = change_send(cli, &request, &answer)) == CLI_OK) {
         if (cli->json) {
             print_json(answer);
         } else {

@@ -4,6 +4,7 @@
 
 #include "cli/identity/commands.h"
 #include "cli/identity/directory.h"
+#include "cli/identity/loss.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
@@ -222,6 +223,7 @@ struct deletion {
     bool keep_images;
     json_t *project; /* borrowed from the selection */
     int64_t images;  /* -1: it is unknown */
+    bool ends_administration;
 };
 
 /* The Identity API deletes a project regardless of its images, which then have no owner. */
@@ -260,8 +262,11 @@ static int select_project(struct change *c)
         return rv;
     }
     deletion->project = project;
-    change_add(c, id, project, tsr_need(json_pack("[O,I]", project, (json_int_t)deletion->images)),
-               "project %s", c->cli->argv[0]);
+    deletion->ends_administration =
+        loss_ends_administration(c->cli, &(struct loss){.project_id = id});
+    json_t *facts =
+        json_pack("[O,I,b]", project, (json_int_t)deletion->images, deletion->ends_administration);
+    change_add(c, id, project, tsr_need(facts), "project %s", c->cli->argv[0]);
     return CLI_OK;
 }
 
@@ -279,11 +284,19 @@ static void ask_deletion(struct change *c)
                         deletion->images > 0 ? str_count(count, deletion->images, "image")
                                              : "its images");
     }
+    if (deletion->ends_administration) {
+        change_question(c, CHANGE_NEEDS_YES, LOSS_LAST_ADMINISTRATOR);
+    }
 }
 
 static int delete_project(struct change *c, json_t *project)
 {
-    return directory_delete(c, "project", project);
+    const struct deletion *deletion = c->arg;
+    int rv = directory_delete(c, "project", project);
+    if (rv == CLI_OK && deletion->ends_administration) {
+        (void)fputs("tessera: warning: " LOSS_LAST_ADMINISTRATOR "\n", stderr);
+    }
+    return rv;
 }
 
 int cmd_project_delete(struct cli *cli)

@@ -74,7 +74,8 @@ static bool makes_administrator(struct cli *cli, const json_t *assignment)
 static bool is_lost(const struct loss *loss, const json_t *assignment)
 {
     const char *project = json_str_or(json_obj(json_obj(assignment, "scope"), "project"), "id", "");
-    return strcmp(json_str_or(json_obj(assignment, "user"), "id", ""), loss->user_id) == 0 &&
+    const char *user = json_str_or(json_obj(assignment, "user"), "id", "");
+    return (loss->user_id == NULL || strcmp(user, loss->user_id) == 0) &&
            (loss->project_id == NULL || strcmp(project, loss->project_id) == 0);
 }
 

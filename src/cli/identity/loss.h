@@ -7,7 +7,7 @@
 
 /* Whose rights end. */
 struct loss {
-    const char *user_id;
+    const char *user_id;    /* NULL: those of all users; only for loss_ends_administration */
     const char *project_id; /* NULL: those on all projects */
 };
 

@@ -128,6 +128,11 @@ def roles(site, results):
     site.admin("tessera user enable bob; tessera user revoke bob --project demo --role admin")
 
 
+def last_project(site, results):
+    talk = questions.answer(["--socket", site.cluster.host("host1")["admin_socket"], "project", "delete", "admin", "--keep-images"], "n")
+    results.check("`project delete` says that it locks the administrators out", "No other administrator" in talk.question, str(talk))
+
+
 def former_members(site, results):
     image, former = site.add("payroll", owner=site.demo), site.make("project", name="former")
     site.tenant(f"tessera image share payroll {former}; tessera image set payroll --private")
@@ -305,7 +310,7 @@ def refused_logins(site, results):
 def body(cluster, results):
     site = Site(cluster, results)
     with site.client:
-        for story in (backups, names, passwords, lookups, default_domain, roles, former_members, previews, limit, interruptions, lost_replies, exports, imports,
+        for story in (backups, last_project, names, passwords, lookups, default_domain, roles, former_members, previews, limit, interruptions, lost_replies, exports, imports,
                       uploads, definitions, refused_logins):
             results.note(story.__name__)
             story(site, results)

@@ -162,7 +162,11 @@ static int revoke_link(struct change *c, json_t *link)
     const struct unlinking *u = c->arg;
     char path[2 * LINK_PATH];
     (void)snprintf(path, sizeof(path), "%s/%.64s", u->path, json_str_or(link, "id", ""));
-    return change_call(c, "DELETE", path, NULL, NULL);
+    int rv = change_call(c, "DELETE", path, NULL, NULL);
+    if (rv == CLI_OK) {
+        change_tell(c->cli, &c->subject);
+    }
+    return rv;
 }
 
 static void print_revoked(struct change *c)

@@ -1,12 +1,11 @@
 """What `tessera backup schedule` asks and says. The command runs in a mount namespace with an /etc of its own, where a script stands in for
 systemctl. test_safe_setup.py has the real timers."""
 import json
-import os
 import pathlib
 import subprocess
 
 import lib
-from lib import questions
+from lib import privileges, questions
 
 SYSTEMCTL = """#!/bin/sh
 case "$*" in
@@ -86,6 +85,5 @@ def body(cluster, results):
 
 
 if __name__ == "__main__":
-    if os.geteuid() != 0:
-        raise SystemExit(lib.skip_all("backup_schedule", "it needs root"))
+    privileges.require("mounts")
     raise SystemExit(lib.run_test("backup_schedule", body, hosts=2))

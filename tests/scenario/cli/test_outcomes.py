@@ -200,6 +200,15 @@ def lost_replies(site, results):
         results.check(f"so it is for `{words}`", code == 4 and "unknown whether" in said, said)
 
 
+def links(site, results):
+    image = site.add("linked")
+    ids = [json.loads(site.root(f"tessera image link {image} --json"))["id"] for _ in range(2)]
+    site.gate.at(f"DELETE /v1/images/{image}/links", lambda: False, after=1)
+    code, output, said = site.through_gate("image", "unlink", image, "--all")
+    results.equal("each link gets its outcome", (code, sorted((f"{link} was revoked" in output, f"whether link {link}" in said) for link in ids)),
+                  (4, [(False, True), (True, False)]))
+
+
 def exports(site, results):
     receiving, waiting = site.add("receiving", None, owner=site.demo), site.add("waiting", None)
     assert site.client.call("POST", "/v1/uploads", {"image": receiving, "size": 4096}).status == 201
@@ -310,8 +319,8 @@ def refused_logins(site, results):
 def body(cluster, results):
     site = Site(cluster, results)
     with site.client:
-        for story in (backups, last_project, names, passwords, lookups, default_domain, roles, former_members, previews, limit, interruptions, lost_replies, exports, imports,
-                      uploads, definitions, refused_logins):
+        for story in (backups, last_project, names, passwords, lookups, default_domain, roles, former_members, previews, limit, interruptions, lost_replies, links,
+                      exports, imports, uploads, definitions, refused_logins):
             results.note(story.__name__)
             story(site, results)
 

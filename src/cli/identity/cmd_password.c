@@ -7,7 +7,9 @@
 
 #include "cli/identity/commands.h"
 #include "cli/identity/directory.h"
+#include "cli/identity/loss.h"
 #include "cli/login/secret.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -114,6 +116,18 @@ static int select_user(struct change *c)
     return CLI_OK;
 }
 
+/* Whoever knew the old password may have made one of them. */
+static void tell_lasting_credentials(struct cli *cli, const char *user_id)
+{
+    json_auto_t *names = loss_credentials(cli, &(struct loss){.user_id = user_id});
+    (void)fflush(stdout);
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        char_auto_t *name = print_safe(json_string_value(json_array_get(names, i)));
+        (void)fprintf(stderr, "tessera: note that the user's application credential %s stays\n",
+                      name);
+    }
+}
+
 static int set_password(struct change *c, json_t *record)
 {
     const struct reset *r = c->arg;
@@ -129,6 +143,9 @@ static int set_password(struct change *c, json_t *record)
         (void)printf("password of user %s: %s\n", r->user, r->password);
     } else if (rv == CLI_OK) {
         change_tell(c->cli, &c->subject);
+    }
+    if (rv == CLI_OK) {
+        tell_lasting_credentials(c->cli, id);
     }
     return rv;
 }

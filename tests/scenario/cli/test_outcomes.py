@@ -121,6 +121,7 @@ def roles(site, results):
     login = {"identity": {"methods": ["password"], "password": {"user": {"id": bob, "password": "secret"}}}, "scope": {"project": {"id": site.demo}}}
     token = site.client.call("POST", f"{IDENTITY}/auth/tokens", {"auth": login}, None, False).headers["X-Subject-Token"]
     assert site.client.call("POST", f"{IDENTITY}/users/{bob}/application_credentials", {"application_credential": {"name": "ci"}}, None, token).status == 201
+    results.check("a reset names the credentials that stay", "credential ci stays" in site.root.run("tessera password bob --password-file secret").stderr)
     results.check("a revocation names the credentials that went", "credential ci was deleted" in site.admin.run("tessera user revoke bob --project demo").stderr)
 
     site.admin("tessera user grant bob --project demo --role admin; tessera user disable bob")

@@ -63,8 +63,8 @@ struct fetch;
  * one of them cannot see all that it stores. */
 typedef void (*fetch_cb)(void *arg, int status, size_t size);
 
-/* Describes a frame that another host has just unpacked, and whose digest was the chunk's name. */
-struct frame_proof {
+/* Describes a chunk's frame or its plain bytes, in which two other hosts have found its name. */
+struct chunk_proof {
     uint32_t size; /* 0: there is none */
     uint32_t crc;
 };
@@ -80,9 +80,10 @@ struct fetch_options {
     /* NULL, or gets the frame from which the bytes were unpacked, just before a callback with
      * status 0. So the caller need not pack them again. */
     struct chunk_frame *frame_out;
-    /* If a peer sends this very frame, it stays in the buffer as with FETCH_ENCODED. Whatever else
-     * it sends is unpacked and hashed, because a chunk can have several valid frames. */
-    struct frame_proof proof;
+    /* If a peer sends these very bytes, they are not hashed, and a frame stays in the buffer as
+     * with FETCH_ENCODED. Whatever else it sends is checked in full, as a chunk has many valid
+     * forms. */
+    struct chunk_proof proof;
     fetch_cb cb;
     void *arg;
 };

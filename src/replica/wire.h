@@ -4,7 +4,7 @@
  *   CHUNK_HAVE    session 16, count u32, ids         -> head: one byte for each id (enum wire_have)
  *   CHUNK_PUT     session 16, id 32; body: data      -> head: existed u8
  *   CHUNK_PULL    session 16, id 32, source u64, size u32, batch u8 -> head: existed u8
- *                 body, if a peer has proven the frame: its size u32, its CRC32C u32
+ *                 body, if the frame or the plain bytes are proven: size u32, CRC32C u32
  *   CHUNK_GET     id 32                              -> body: data
  *   MANIFEST_GET  id 32                              -> body: encoded manifest
  *   SEAL          session 16, id 32; body: manifest  -> 0, or TSR_ENOENT with body: missing ids
@@ -71,9 +71,9 @@ static inline void wire_pull(uint8_t *out, const uint8_t *session, const struct 
 }
 
 /* It travels as the body of the call. */
-static inline void wire_proof(uint8_t out[WIRE_PROOF], uint32_t frame_size, uint32_t crc)
+static inline void wire_proof(uint8_t out[WIRE_PROOF], uint32_t size, uint32_t crc)
 {
-    const uint32_t fields[] = {htole32(frame_size), htole32(crc)};
+    const uint32_t fields[] = {htole32(size), htole32(crc)};
     memcpy(out, fields, WIRE_PROOF);
 }
 

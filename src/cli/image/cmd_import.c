@@ -176,13 +176,16 @@ static bool send_in_pieces(struct cli *cli, const json_t *image, const struct im
         return false;
     }
     p.stall.undone = from->new_id;
+    p.sums = exported_take_sums(from->files);
     (void)str_copy(p.image, sizeof(p.image), id);
     enum pieces_found found = pieces_find(&p, image);
     if (found == PIECES_NOT_TAKEN) {
+        pieces_free(&p);
         return false;
     }
     int rv = found == PIECES_NO_ANSWER ? CLI_UNAVAILABLE : CLI_OK;
     if (rv == CLI_OK && found == PIECES_NONE) {
+        p.offered_chunk_bytes = p.sums.chunk_bytes; /* other digests would need another pass */
         give_up_other_data(cli, id, from);
         rv = cli_exit_code(pieces_begin(&p));
     }

@@ -117,7 +117,8 @@ static int prepare(struct cli *cli, const struct upload_options *o, struct sourc
         unpacked_rewrite_vmdk(s->unpacked, o->verified != NULL ? &o->verified->rewrite : NULL);
     }
     int rv = check_before_work(cli, o, s, fields);
-    if (rv != CLI_OK || (rv = source_check_sum(s)) != CLI_OK || o->convert == NULL) {
+    bool converts = o->convert != NULL;
+    if (rv != CLI_OK || (rv = source_check_sum(s, &cli->conn, converts)) != CLI_OK || !converts) {
         return rv;
     }
     bool was_stream = s->size < 0; /* then only its copy shows how large the disk is */

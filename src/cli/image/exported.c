@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "client/transfer/pieces.h"
 #include "tessera/client/interrupt.h"
-#include "tessera/client/meter.h"
 #include "tessera/model/image_status.h"
 
 enum { RECORD_MAX = 4 * 1024 * 1024 };
@@ -71,24 +71,26 @@ bool exported_open(struct exported *e, const char *dir)
     return e->was.st_size == e->sum.size || refuse(e->path, "it is not as long as the image is");
 }
 
+static void add_to_checksum(void *sum, const void *data, size_t size)
+{
+    checksum_add(sum, data, size);
+}
+
 bool exported_check(struct exported *e)
 {
-    char piece[128 * 1024];
-    struct meter meter;
-    ssize_t n = 1;
+    char more;
     if (e->fd < 0 || e->sum.digest == NULL) {
         return true;
     }
     checksum_reset(&e->sum);
-    meter_start(&meter, "checked", 0);
-    while (!interrupt_came() && (n = pread(e->fd, piece, sizeof(piece), (off_t)e->sum.got)) > 0) {
-        checksum_add(&e->sum, piece, (size_t)n);
-        meter_set(&meter, e->sum.got, e->sum.size);
+    piece_sums_free(&e->sums);
+    int rv = pieces_read_for_checksum(FILE_VIEW_OF(e->fd), e->sum.size, add_to_checksum, &e->sum,
+                                      &e->sums);
+    if (rv == TSR_EEOF || (rv == 0 && pread(e->fd, &more, 1, (off_t)e->sum.size) > 0)) {
+        return refuse(e->path, "it is not as long as the image is");
     }
-    int error = errno;
-    meter_end(&meter);
-    if (n != 0) {
-        return !interrupt_came() && refuse(e->path, strerror(error));
+    if (rv != 0) {
+        return !interrupt_came() && refuse(e->path, err_text(rv));
     }
     return checksum_finish(&e->sum) == 0 ||
            refuse(e->path,
@@ -97,11 +99,19 @@ bool exported_check(struct exported *e)
                   "If it was made with --salvage, upload this file as a new image instead");
 }
 
+struct piece_sums exported_take_sums(struct exported *e)
+{
+    struct piece_sums sums = e->sums;
+    e->sums = (struct piece_sums){0};
+    return sums;
+}
+
 void exported_close(struct exported *e)
 {
     if (e->fd >= 0) {
         (void)close(e->fd);
     }
     checksum_free(&e->sum);
+    piece_sums_free(&e->sums);
     json_decref(e->record);
 }

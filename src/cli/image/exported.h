@@ -5,6 +5,7 @@
 
 #include <sys/stat.h>
 
+#include "client/transfer/pieces_sums.h"
 #include "tessera/client/checksum.h"
 #include "tessera/client/user_file.h"
 
@@ -14,6 +15,7 @@ struct exported {
     char path[USER_FILE_ROOM]; /* of the data */
     struct stat was;           /* the data file when it was opened */
     struct checksum_state sum; /* what the record says of the data */
+    struct piece_sums sums;    /* of the bytes that were checked, if they go in pieces */
 };
 
 /* Checks that the record is complete, and that the data has its length. Call exported_close in
@@ -22,6 +24,8 @@ bool exported_open(struct exported *e, const char *dir);
 /* Reads all data, and compares it with the record's checksum. A signal that was caught ends it
  * without a message. */
 bool exported_check(struct exported *e);
+/* The caller frees them. */
+struct piece_sums exported_take_sums(struct exported *e);
 void exported_close(struct exported *e);
 
 #endif

@@ -9,6 +9,7 @@
 #include "cli/image/convert.h"
 #include "cli/image/unfinished.h"
 #include "cli/image/upload_run.h"
+#include "client/transfer/pieces.h"
 #include "tessera/archive/layout.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -116,12 +117,10 @@ static int open_seekable(struct cli *cli, const struct upload_options *o, json_t
     if (rv != CLI_OK) {
         return rv;
     }
-    json_auto_t *offer = NULL;
-    (void)connection_try(&cli->conn, "GET", "/v1/uploads", NULL, &offer);
     struct verified_options how = {.given = fields,
                                    .rewrites = o->rewrites,
                                    .hashes = o->convert == NULL,
-                                   .chunk_bytes = json_int(offer, "digest_chunk_bytes", 0)};
+                                   .chunk_bytes = pieces_offered_chunk_bytes(&cli->conn)};
     return verified_read(&x->source, &how, x->disks, x->count, x->digest);
 }
 

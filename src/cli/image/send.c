@@ -83,11 +83,17 @@ static int create(struct cli *cli, const json_t *body, char *id, size_t id_size)
 }
 
 /* Whether the file still is what was sent, which had the SHA-512 @sent. */
-static int compare_source(struct pieces *p, const struct source *s, const char *sent)
+static int compare_source(struct pieces *p, struct source *s, const char *sent)
 {
     char now[DIGEST_TEXT];
     if (s->begin < 0) {
         return CLI_OK;
+    }
+    if (vendor_sum_end(&s->sent_sum, &(struct err){0}) != 0) {
+        return cli_exit_code(pieces_changed(p));
+    }
+    if (s->checked && S_ISREG(s->file.was.st_mode) && file_view_change(&s->view) == FILE_SAME) {
+        return CLI_OK; /* two passes have found the vendor's bytes */
     }
     int64_t end = s->begin + s->sent;
     int rv = range_digest(&s->view, s->begin, end, DIGEST_SHA512, NULL, now);
@@ -135,6 +141,10 @@ static int upload_whole(struct cli *cli, struct pieces *p, const json_t *body, s
         return rv;
     }
     s->sha512 = tsr_need(digest_new(DIGEST_SHA512));
+    if (s->checked) {
+        s->sent_sum = s->sum;
+        vendor_sum_begin(&s->sent_sum);
+    }
     rv = send_whole(cli, id, s);
     digest_final(s->sha512, sum);
     digest_free(s->sha512);
@@ -293,11 +303,10 @@ int send_image(struct cli *cli, const struct upload_options *o, struct source *s
                        .size = s->size,
                        .stall = o->stall,
                        .limit = o->run->limit};
-    if (s->disk != NULL) {
-        p.verified = true;
-        p.sums = s->disk->sums;
-        s->disk->sums = (struct piece_sums){0};
-    }
+    struct piece_sums *brought = s->disk != NULL ? &s->disk->sums : &s->sums;
+    p.verified = s->disk != NULL;
+    p.sums = *brought;
+    *brought = (struct piece_sums){0};
     rv = upload(cli, &p, o->run, body, s,
                 image_status_in(earlier, IMAGE_QUEUED) ? json_str(earlier, "id") : NULL);
     (void)str_copy(id_out, CLI_IMAGE_ID, p.image);

@@ -7,6 +7,7 @@
 
 #include "cli/image/verified.h"
 #include "cli/image/wrong_format.h"
+#include "client/transfer/pieces.h"
 #include "tessera/archive/ovf_folder.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -169,6 +170,9 @@ long source_read_body(void *arg, void *data, size_t size)
     if (s->sha512 != NULL) {
         digest_update(s->sha512, data, (size_t)n);
     }
+    if (s->sent_sum.digest != NULL) {
+        digest_update(s->sent_sum.digest, data, (size_t)n);
+    }
     s->sent += n;
     if (s->probe != NULL && inspect_write(s->probe, data, (size_t)n, &(struct err){0}) != 0) {
         inspect_free(s->probe);
@@ -318,10 +322,17 @@ void source_unpack(struct source *s, const char *disk)
     }
 }
 
-int source_check_sum(struct source *s)
+int source_check_sum(struct source *s, struct connection *conn, bool converts)
 {
     if (s->size >= 0) {
-        return vendor_sum_check_file(&s->sum, s->file.fd, s->size, s->path);
+        bool sent_as_checked = s->sum.algo != NULL && !converts;
+        if (sent_as_checked && s->size > PIECES_FROM) {
+            s->sums.chunk_bytes = pieces_offered_chunk_bytes(conn);
+        }
+        int rv = vendor_sum_check_file(&s->sum, s->file.fd, s->size, s->path,
+                                       converts ? NULL : &s->sums);
+        s->checked = rv == CLI_OK && sent_as_checked;
+        return rv;
     }
     if (s->unpacked == NULL) {
         vendor_sum_begin(&s->sum);
@@ -337,6 +348,8 @@ void source_close(struct source *s)
     unpacked_free(s->unpacked);
     ovf_folder_close(s->folder);
     digest_free(s->sum.digest);
+    digest_free(s->sent_sum.digest);
+    piece_sums_free(&s->sums);
     if (s->file.fd >= 0) {
         (void)close(s->file.fd);
     }

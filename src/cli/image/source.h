@@ -38,8 +38,11 @@ struct source {
     struct unpacked *unpacked; /* NULL: the data is sent as it is */
     json_t *properties;        /* that an export or a conversion has led to, or NULL */
     struct vendor_sum sum;
-    struct err err;         /* why the data cannot be read or must not be stored */
-    char head[FORMAT_HEAD]; /* of a pipe: what was read to find the format, and is sent first */
+    bool checked;               /* the file that is sent has matched `sum` */
+    struct piece_sums sums;     /* of the bytes that matched, if they go in pieces */
+    struct vendor_sum sent_sum; /* `sum` again, for what one request has sent of such a file */
+    struct err err;             /* why the data cannot be read or must not be stored */
+    char head[FORMAT_HEAD];     /* of a pipe: what was read to find the format, and is sent first */
     size_t head_size, head_sent;
     off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
     struct digest *sha512; /* of what one request has sent */
@@ -58,8 +61,9 @@ void source_complete_body(json_t *body, const struct upload_options *o, const ch
 
 /* Unpacks the data from now on, if it is packed. @disk: see unpack_choose; may be NULL. */
 void source_unpack(struct source *s, const char *disk);
-/* A plain file is compared with its vendor's checksum now, and a stream while it is read. */
-int source_check_sum(struct source *s);
+/* A plain file is compared with its vendor's checksum now, and a stream while it is read. For a
+ * large file, @conn must be connected. @converts: another file may be sent in its place. */
+int source_check_sum(struct source *s, struct connection *conn, bool converts);
 /* The disk_format of a stream. An error of reading it comes again when the data is sent. */
 const char *source_look_at_head(struct source *s);
 /* Finds the format, unless @format is given, and makes the body that creates the image. */

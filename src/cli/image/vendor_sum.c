@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/image/from_url.h"
-#include "client/transfer/pieces_sums.h"
+#include "client/transfer/pieces.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/checksums.h"
 #include "tessera/base/id.h"
@@ -183,18 +183,22 @@ static int compare(const struct vendor_sum *v, const char *hex, struct err *err)
                    hex, SHOWN, v->hex, strlen(v->hex) > SHOWN ? "..." : "");
 }
 
-int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path)
+static void add_to_digest(void *digest, const void *data, size_t size)
 {
-    char hex[DIGEST_TEXT];
-    struct meter meter;
+    digest_update(digest, data, size);
+}
+
+int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path,
+                          struct piece_sums *sums)
+{
+    struct vendor_sum pass = *v;
     struct err err = {0};
     if (v->algo == NULL) {
         return CLI_OK;
     }
-    meter_start(&meter, "checked", 0);
-    int rv = range_digest(FILE_VIEW_OF(fd), 0, size, kind_of(v), &meter, hex);
-    meter_end(&meter);
-    if (rv == 0 && compare(v, hex, &err) == 0) {
+    vendor_sum_begin(&pass);
+    int rv = pieces_read_for_checksum(FILE_VIEW_OF(fd), size, add_to_digest, pass.digest, sums);
+    if (vendor_sum_end(&pass, &err) == 0 && rv == 0) {
         return CLI_OK;
     }
     (void)fprintf(stderr, "tessera: %s: %s\n", path, rv != 0 ? err_text(rv) : err.msg);

@@ -5,6 +5,7 @@
 #define CLI_IMAGE_VENDOR_SUM_H
 
 #include "cli/cli.h"
+#include "client/transfer/pieces_sums.h"
 #include "tessera/base/checksums.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/err.h"
@@ -23,8 +24,10 @@ struct vendor_sum {
 bool vendor_sum_take(struct cli *cli, struct vendor_sum *out);
 /* Reads the list, if there is one, and finds the checksum of @source, a path or a URL. */
 int vendor_sum_look_up(struct vendor_sum *v, const char *source);
-/* Compares the first @size bytes of a file. */
-int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path);
+/* Compares the first @size bytes of a file. @sums: see pieces_read_for_checksum; may be NULL.
+ */
+int vendor_sum_check_file(const struct vendor_sum *v, int fd, int64_t size, const char *path,
+                          struct piece_sums *sums);
 
 /* Makes v->digest for data that is read only once. It stays NULL if no checksum is known. */
 void vendor_sum_begin(struct vendor_sum *v);

@@ -56,9 +56,16 @@ enum pieces_found pieces_find(struct pieces *p, const json_t *image);
 /* Asks for the unfinished uploads of the project @owner, or with NULL of the caller's. Returns as
  * connection_try. */
 int pieces_list_uploads(struct connection *conn, const char *owner, json_t **answer_out);
+/* Asks with which size the service offers digests by chunks. 0: it does not. */
+int64_t pieces_offered_chunk_bytes(struct connection *conn);
 /* Makes p->sums those of pieces of this size, by chunks unless @chunk_bytes is 0. Tells the reason
  * for a failure, once. */
 int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes);
+/* The pass for a checksum, as piece_sums_read_along. If the file will go in pieces, @sums gets
+ * their sums for p->sums, so that the bytes which were checked are the ones that are sent. The
+ * caller sets only its chunk_bytes. It may be NULL. */
+int pieces_read_for_checksum(const struct file_view *file, int64_t size, piece_sums_take_fn take,
+                             void *arg, struct piece_sums *sums);
 /* A new one, into p->image. With p->joins, it may be the one that the image has already. */
 int pieces_begin(struct pieces *p);
 /* Sends what is missing, and waits until the image is active. 0: the image has exactly the

@@ -41,6 +41,23 @@ static int read_sums(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes,
     return rv == 0 ? 0 : pieces_unreadable(p, rv);
 }
 
+int pieces_read_for_checksum(const struct file_view *file, int64_t size, piece_sums_take_fn take,
+                             void *arg, struct piece_sums *sums)
+{
+    struct meter meter;
+    sums = size > PIECES_FROM ? sums : NULL;
+    if (sums != NULL) {
+        sums->piece_bytes = PIECES_USUAL;
+    }
+    meter_start(&meter, "checked", 0);
+    int rv = piece_sums_read_along(sums, file, size, &meter, take, arg);
+    meter_end(&meter);
+    if (sums != NULL) {
+        sums->data_bytes = 0; /* all zeros are left out, as without a checksum */
+    }
+    return rv;
+}
+
 int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
 {
     if (!p->hash_failed &&

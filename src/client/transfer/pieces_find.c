@@ -118,6 +118,13 @@ int pieces_list_uploads(struct connection *conn, const char *owner, json_t **ans
                                answer_out);
 }
 
+int64_t pieces_offered_chunk_bytes(struct connection *conn)
+{
+    json_auto_t *offer = NULL;
+    (void)connection_try(conn, "GET", "/v1/uploads", NULL, &offer);
+    return json_int(offer, "digest_chunk_bytes", 0);
+}
+
 enum pieces_found pieces_find(struct pieces *p, const json_t *image)
 {
     json_t *answer = NULL;

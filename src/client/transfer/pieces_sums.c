@@ -297,6 +297,101 @@ int piece_sums_add(struct piece_sums *sums, const void *piece, size_t size, bool
     return 0;
 }
 
+/* --- along with a checksum ------------------------------------------------------------------ */
+
+/* Adds one piece to the sums while the next one is read. */
+struct adder {
+    struct work work;
+    struct pool *pool; /* NULL: it is idle */
+    struct piece_sums *sums;
+    const uint8_t *piece;
+    size_t size;
+    bool last;
+    int status;
+};
+
+static void adder_run(struct work *work)
+{
+    struct adder *a = container_of(work, struct adder, work);
+    a->status = piece_sums_add(a->sums, a->piece, a->size, a->last);
+}
+
+static int adder_wait(struct adder *a)
+{
+    if (a->pool != NULL) {
+        thread_pool_free(a->pool);
+        a->pool = NULL;
+    }
+    return a->status;
+}
+
+static int adder_start(struct adder *a, const uint8_t *piece, size_t size, bool last)
+{
+    int rv = adder_wait(a);
+    if (rv != 0) {
+        return rv;
+    }
+    *a = (struct adder){
+        .work.run = adder_run, .sums = a->sums, .piece = piece, .size = size, .last = last};
+    rv = thread_pool_new("hash", 1, &a->pool);
+    if (rv == 0) {
+        pool_submit(a->pool, &a->work);
+    }
+    return rv;
+}
+
+/* Reads one piece, and gives each block to @take at once, so that the disk reads ahead meanwhile.
+ */
+static int read_piece(const struct file_view *file, int64_t from, size_t size, uint8_t *piece,
+                      piece_sums_take_fn take, void *arg)
+{
+    for (size_t at = 0; at < size;) {
+        long n =
+            file_view_read(file, piece + at, block_of((int64_t)(size - at)), from + (int64_t)at);
+        if (interrupt_came()) {
+            return TSR_ECANCELED;
+        }
+        if (n <= 0) {
+            return n == 0 ? TSR_EEOF : (int)n;
+        }
+        take(arg, piece + at, (size_t)n);
+        at += (size_t)n;
+    }
+    return 0;
+}
+
+int piece_sums_read_along(struct piece_sums *sums, const struct file_view *file, int64_t size,
+                          struct meter *meter, piece_sums_take_fn take, void *arg)
+{
+    struct adder adder = {.sums = sums};
+    int64_t piece_bytes = sums != NULL ? sums->piece_bytes : BLOCK;
+    uint8_t *two_pieces = malloc(2 * (size_t)piece_bytes);
+    int rv = two_pieces != NULL ? 0 : TSR_ENOMEM;
+    for (int64_t at = 0; rv == 0 && at < size; at += piece_bytes) {
+        uint8_t *piece = two_pieces + at / piece_bytes % 2 * piece_bytes;
+        bool last = size - at <= piece_bytes;
+        size_t bytes = (size_t)(last ? size - at : piece_bytes);
+        if (meter != NULL) {
+            meter_set(meter, at, size);
+        }
+        rv = read_piece(file, at, bytes, piece, take, arg);
+        if (rv == 0 && sums != NULL) {
+            rv = adder_start(&adder, piece, bytes, last);
+        }
+    }
+    int added = adder_wait(&adder);
+    free(two_pieces);
+    if (rv == 0 && added == 0) {
+        return 0;
+    }
+    if (sums != NULL) {
+        piece_sums_free(sums);
+    }
+    return rv != 0 ? rv : added;
+}
+
+/* --- using the sums ------------------------------------------------------------------------- */
+
 void piece_sums_free(struct piece_sums *sums)
 {
     free(sums->sha256);

@@ -37,6 +37,12 @@ int piece_sums_read_one(const struct piece_sums *sums, const struct file_view *f
 /* For data that streams by: adds the sum of the next piece to @sums, which begin with only their
  * two sizes. The @last piece completes the digest. */
 int piece_sums_add(struct piece_sums *sums, const void *piece, size_t size, bool last);
+/* The pass for a checksum: gives the first @size bytes of a file to @take, in order, while another
+ * thread adds the same bytes to @sums as piece_sums_add does. @sums may be NULL, and are empty
+ * after a failure. Returns as range_digest. */
+typedef void (*piece_sums_take_fn)(void *arg, const void *data, size_t size);
+int piece_sums_read_along(struct piece_sums *sums, const struct file_view *file, int64_t size,
+                          struct meter *meter, piece_sums_take_fn take, void *arg);
 void piece_sums_free(struct piece_sums *sums);
 void piece_sums_text(const struct piece_sums *sums, size_t number, char out[SUM_TEXT]);
 /* Whether each of @pieces, [{"piece", "sha256"}], is that piece of the file. */

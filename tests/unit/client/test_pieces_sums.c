@@ -263,10 +263,48 @@ static void only_an_image_with_the_bytes_of_the_file_is_a_success(void **state)
     check_int(pieces_compare_digest(&p, other + 64), TSR_ECONFLICT);
 }
 
+/* The file changes behind the reader, so a second read would find other bytes. */
+static void take_and_change(void *digest, const void *bytes, size_t size)
+{
+    digest_update(digest, bytes, size);
+    check_int(pwrite(file.fd, "x", 1, 0), 1);
+}
+
+static void a_checksum_and_the_sums_are_of_the_same_bytes(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 20; round++) {
+        struct piece_sums want,
+            got = {.piece_bytes = PIECE, .chunk_bytes = round % 4 < 2 ? CHUNK : 0};
+        uint8_t whole[DIGEST_MAX], taken[DIGEST_MAX];
+        int64_t size = (int64_t)(round % 2 == 0 ? SIZE - draw(SIZE) : PIECE * (1 + draw(9)));
+        struct digest *d = digest_new(DIGEST_SHA512);
+        poke(0, (uint8_t)draw(2));
+        poke(draw(SIZE), 1);
+        digest_of(DIGEST_SHA512, data, (size_t)size, whole);
+        check_ok(piece_sums_read(&p.file, size, PIECE, got.chunk_bytes, NULL, &want));
+        check_ok(piece_sums_read_along(&got, &p.file, size, NULL, take_and_change, d));
+        digest_final(d, taken);
+        check_mem(taken, whole, sizeof(whole));
+        check_int(got.count, want.count);
+        check_str(got.digest, want.digest);
+        piece_sums_free(&want);
+        piece_sums_free(&got);
+
+        got.piece_bytes = PIECE;
+        digest_reset(d);
+        check_code(piece_sums_read_along(&got, &p.file, SIZE + 1, NULL, take_and_change, d),
+                   TSR_EEOF);
+        check_int(got.count, 0);
+        digest_free(d);
+    }
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, file_open, file_close)
 
 TEST_MAIN(CASE(the_sums_are_those_of_the_bytes_however_they_are_stored),
           CASE(sums_by_chunks_are_the_same_with_and_without_batches),
+          CASE(a_checksum_and_the_sums_are_of_the_same_bytes),
           CASE(ranges_have_the_sums_of_their_bytes_as_a_stream),
           CASE(verified_bytes_get_other_sums_only_if_they_are_unchanged),
           CASE(a_file_that_is_too_short_or_unreadable_has_no_sums),

@@ -1,0 +1,50 @@
+"""Comparing a file with a checksum costs no further read of it."""
+import hashlib
+import os
+import pathlib
+import subprocess
+
+import lib
+from lib import machines
+
+MIB = 1 << 20
+
+
+def read_by(host, *words):
+    """(exit code, bytes that the command has read, its output)"""
+    with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", host.socket, "-q", *words], stdin=subprocess.DEVNULL,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as command:
+        said = command.stdout.read()
+        os.waitid(os.P_PID, command.pid, os.WEXITED | os.WNOWAIT)
+        count = int(pathlib.Path(f"/proc/{command.pid}/io").read_text().split()[1])
+    return command.returncode, count, said.strip()
+
+
+def stores(results, host, data, what, *words):
+    """Returns the id of the new image."""
+    before = {image["id"] for image in host.call("GET", "/v2/images").json()["images"]}
+    code, count, said = read_by(host, *words)
+    new = [image for image in host.call("GET", "/v2/images").json()["images"] if image["id"] not in before]
+    results.check(f"{what} stores the file", code == 0 and [image["os_hash_value"] for image in new] == [hashlib.sha512(data).hexdigest()], said)
+    results.equal("and reads it twice", round(count / len(data)), 2)
+    return new[0]["id"]
+
+
+def upload_and_import(site, results, host, size):
+    data, path, export = os.urandom(size), pathlib.Path(site.dir, f"disk{size}"), os.path.join(site.dir, f"export{size}")
+    path.write_bytes(data)
+    code, _, said = read_by(host, "image", "upload", path, "--sha256", hashlib.sha256(b"other").hexdigest())
+    results.check("another checksum is refused", code != 0 and "does not match the checksum" in said, said)
+    image = stores(results, host, data, f"an upload of {size} bytes", "image", "upload", path, "--sha256", hashlib.sha256(data).hexdigest())
+    host.must("image", "export", image, export)
+    stores(results, host, data, "the import of its export", "image", "import", export, "--new-id")
+
+
+def whole_and_in_pieces(site, results):
+    host, = site.cluster(1)
+    for size in (20 * MIB, 70 * MIB + 17):
+        upload_and_import(site, results, host, size)
+
+
+if __name__ == "__main__":
+    raise SystemExit(machines.run("file_reads", whole_and_in_pieces))

@@ -68,14 +68,11 @@ void check_durable(struct world *w)
 
 /* --- acknowledgements ----------------------------------------------------------------------- */
 
-/* Whether the host has a good copy, or may have had one at some time since @began_ms. A host may
- * also rely on a chunk that it has verified, as long as its size and times stay the same. */
+/* Whether the host has a good copy, or may have had one at some time since @began_ms. */
 static bool copy_counts(struct sim_host *h, const struct blob *b, uint64_t began_ms)
 {
     const struct copy *copy = &b->copies[h->n];
-    bool trusted = copy->blind && (copy->blind_life == h->life || h->started_ms >= began_ms);
-    return copy_is_good(h, b) || h->spoiled_ms >= began_ms || copy->damaged_ms >= began_ms ||
-           world_excuse(h->w, EXCUSE_trusted_copy, trusted);
+    return copy_is_good(h, b) || h->spoiled_ms >= began_ms || copy->damaged_ms >= began_ms;
 }
 
 static const struct blob *first_bad(struct sim_host *h, uint32_t content, uint64_t began_ms)

@@ -501,7 +501,7 @@ static void invoke(struct client *c, uint32_t content)
                                                      : new_content(w);
     }
     if (clients_is_night(w, c->image) && (stores(c->op) || c->op == OP_import)) {
-        copies_compared(w, c->op == OP_import ? 0 : c->content);
+        copies_compared(c->op == OP_import ? 0 : c->content);
     }
     for (size_t i = 0; i < sizeof(c->id); i++) {
         c->id[i] = (uint8_t)world_below(w, 256);

@@ -136,7 +136,7 @@ void client_upload(struct run *r)
     if (options.stage && image->staged_ms == 0) {
         image->staged_ms = r->began_ms;
     }
-    copies_offered(r->c->w, r->c->content);
+    copies_offered(r->c->content);
     image_upload_start(r->h->image, &options, &r->upload);
 }
 
@@ -161,14 +161,6 @@ static void download_end(struct run *r, int status)
     client_end(c, "ok");
 }
 
-/* A host checks what it reads into memory, but the kernel sends from a file without it. So a chunk
- * that has rotted below the file system since it was verified may leave that way. */
-static bool rot_is_unseen(const struct run *r, size_t from)
-{
-    const struct blob *b = content_chunk_at(r->c->content, from);
-    return r->unread.file && b != NULL && b->copies[r->h->n].blind_life == r->h->life;
-}
-
 /* A host verifies a file when it opens it, and cannot know what happens to it afterwards. */
 static bool damaged_while_open(const struct run *r, size_t from)
 {
@@ -189,7 +181,6 @@ static bool take_unread(struct run *r)
     }
     if (from + size > content_size(c->content) ||
         (memcmp(data, content_data(c->content) + from, size) != 0 &&
-         !world_excuse(c->w, EXCUSE_rot_is_unseen, rot_is_unseen(r, from)) &&
          !world_excuse(c->w, EXCUSE_open_file, damaged_while_open(r, from)))) {
         world_fail(c->w, "download of image %u on host %u: wrong bytes at %zu", c->image, r->h->n,
                    from);

@@ -173,7 +173,7 @@ static void send_piece(struct run *r)
                                           .arg = r};
     r->piece_number = number;
     r->at = number * p->bytes;
-    copies_offered(c->w, c->content);
+    copies_offered(c->content);
     image_piece_start(r->h->image, &options, &r->piece);
 }
 

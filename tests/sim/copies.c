@@ -123,16 +123,6 @@ bool copies_spoiled_after_reading(struct world *w, uint32_t content, const struc
     return false;
 }
 
-bool copies_trusted_rot(const struct world *w, const struct blob *b)
-{
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        if (b->copies[n].relied_on) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void copies_write_off(struct world *w, struct blob *b, enum sim_excuse excuse)
 {
     world_note(w, "%s is lost, and the faults explain it", b->path);
@@ -142,15 +132,12 @@ void copies_write_off(struct world *w, struct blob *b, enum sim_excuse excuse)
 
 bool copies_written_off(struct world *w, uint32_t content)
 {
-    bool any = false;
-    for (struct blob *const *at = content_blobs(content); *at != NULL; at++) {
-        struct blob *b = *at;
-        if (!b->written_off && copies_trusted_rot(w, b) && !copies_anywhere(w, b, 0)) {
-            copies_write_off(w, b, EXCUSE_trusted_rot);
+    for (struct blob *const *b = content_blobs(content); w->written_off && *b != NULL; b++) {
+        if ((*b)->written_off) {
+            return true;
         }
-        any = any || b->written_off;
     }
-    return any;
+    return false;
 }
 
 /* --- what faults may do --------------------------------------------------------------------- */
@@ -265,9 +252,8 @@ void copies_damaged(struct sim_host *h, struct blob *b, bool below)
     struct world *w = h->w;
     struct copy *copy = &b->copies[h->n];
     copy->damaged_ms = world_ms(w);
-    copy->blind = below && !w->verify_always && copy->verified_life == h->life;
-    if (copy->blind) {
-        copy->blind_life = h->blind_life = h->life;
+    if (below && !w->verify_always && copy->verified_life == h->life) {
+        h->blind_life = h->life;
     }
     w->unscrubbed = true;
     list_each(node, &w->readings)
@@ -287,37 +273,18 @@ void copies_spoiled(struct sim_host *h)
     }
 }
 
-/* A host may take a chunk that has rotted since it was verified for a copy of the new image. */
-static void may_rely_on(struct world *w, struct blob *b)
-{
-    for (unsigned n = 1; n <= w->host_count; n++) {
-        struct copy *copy = &b->copies[n];
-        if (copy->blind && copy->blind_life == w->hosts[n].life) {
-            copy->relied_on = true;
-        }
-    }
-}
-
-void copies_offered(struct world *w, uint32_t content)
+void copies_offered(uint32_t content)
 {
     for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
         (*b)->offers++;
-        may_rely_on(w, *b);
     }
 }
 
 /* Nobody knows yet which snapshot will be the base. */
-void copies_compared(struct world *w, uint32_t content)
+void copies_compared(uint32_t content)
 {
     for (struct blob *const *b = content_blobs(content); *b != NULL; b++) {
         (*b)->of_night = true;
-    }
-    for (uint32_t other = 1; other <= content_last(); other++) {
-        for (struct blob *const *b = content_blobs(other); *b != NULL; b++) {
-            if ((*b)->of_night) {
-                may_rely_on(w, *b);
-            }
-        }
     }
 }
 
@@ -337,8 +304,6 @@ static void was_read(struct sim_host *h, struct blob *b)
 static void was_written(struct sim_host *h, struct blob *b)
 {
     b->copies[h->n].verified_life = h->life;
-    b->copies[h->n].blind = false;
-    b->copies[h->n].relied_on = false;
     list_each(node, &h->w->readings)
     {
         struct reading *r = container_of(node, struct reading, node);

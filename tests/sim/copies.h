@@ -9,9 +9,6 @@ enum { BLOB_PATH = 96 };
 /* The history of one file on one host. Times and lives are 0 if it never happened. */
 struct copy {
     unsigned verified_life; /* the last process that wrote it, or read it and found it good */
-    unsigned blind_life;    /* that process may trust it, although it has rotted */
-    bool blind;             /* its last damage was such rot */
-    bool relied_on;         /* an upload may have trusted it, and it was not written since */
     uint64_t damaged_ms, deleted_ms;
 };
 
@@ -69,8 +66,6 @@ struct sim_disk *copy_disk(struct sim_host *h, const struct blob *b); /* of a go
 bool copies_anywhere(struct world *w, const struct blob *b, unsigned but);
 /* The first file of the content that @h lacks, or with @good has no good copy of. NULL: none. */
 const struct blob *copies_lacking(struct sim_host *h, uint32_t content, bool good);
-/* Whether an upload may have relied on a rotten copy of @b that is not repaired yet. */
-bool copies_trusted_rot(const struct world *w, const struct blob *b);
 void copies_write_off(struct world *w, struct blob *b, enum sim_excuse excuse);
 /* Whether some of the content was lost, and the faults explain that. */
 bool copies_written_off(struct world *w, uint32_t content);
@@ -87,9 +82,9 @@ bool copies_survive(struct world *w, unsigned but, bool staying);
 bool copies_may_damage(struct sim_host *h, const struct blob *b);
 /* The copy is about to be damaged. @below: below the file system, so that its times stay. */
 void copies_damaged(struct sim_host *h, struct blob *b, bool below);
-void copies_spoiled(struct sim_host *h);                /* any of its copies may be destroyed now */
-void copies_offered(struct world *w, uint32_t content); /* an upload begins */
-void copies_compared(struct world *w, uint32_t content); /* a snapshot's upload or import begins */
+void copies_spoiled(struct sim_host *h); /* any of its copies may be destroyed now */
+void copies_offered(uint32_t content);   /* an upload begins */
+void copies_compared(uint32_t content);  /* a snapshot's upload or import begins */
 
 void copies_watch_disk(struct sim_disk *d);   /* with each new disk */
 void copies_watch_checks(struct sim_host *h); /* with each new process */

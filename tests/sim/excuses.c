@@ -13,8 +13,6 @@ static const struct rate {
     unsigned others, blind_spots;
 } rates[EXCUSE_COUNT] = {
     [EXCUSE_late_damage] = {17, 13},
-    [EXCUSE_trusted_copy] = {41, 13},
-    [EXCUSE_trusted_rot] = {17, 13},
     [EXCUSE_stray_copy] = {17, 94},
     [EXCUSE_erased_upload] = {17, 48},
     [EXCUSE_no_manifest] = {17, 13},
@@ -23,7 +21,6 @@ static const struct rate {
 
     /* It is more frequent with --witness, where 4 of 80 seeds needed it. */
     [EXCUSE_staged_damage] = {100, 60},
-    [EXCUSE_rot_is_unseen] = {26, 13},
     [EXCUSE_open_file] = {17, 13},
 };
 

@@ -158,8 +158,6 @@ extern const char *const sim_pair_names[PAIR_COUNT];
 /* Why a check may accept what it otherwise forbids (see docs/internals/simulation.md). */
 #define SIM_EXCUSES(X)                                                                   \
     X(late_damage)   /* a copy was destroyed after it was read for another's drop */     \
-    X(trusted_copy)  /* a verified chunk that has rotted since counted as a copy */      \
-    X(trusted_rot)   /* and then no good copy was left */                                \
     X(stray_copy)    /* a host could not know that its copy had become the last */       \
     X(erased_upload) /* the same, after a rollback to before the upload */               \
     X(no_manifest)   /* a shared chunk went, because its manifest was destroyed */       \
@@ -170,7 +168,6 @@ extern const char *const sim_pair_names[PAIR_COUNT];
     X(slow_return)   /* an upload waited only briefly for a host that had been down */   \
     X(two_histories) /* the cluster did not form again */                                \
     X(from_trash)    /* the status said no, but a trash still had the image */           \
-    X(rot_is_unseen) /* a host sent a verified chunk's file, which had rotted */         \
     X(open_file)     /* a chunk was damaged while its host was sending from that file */ \
     X(partly)        /* the status said so, and all clients or none were served */       \
     X(mirror_image)  /* the hosts could not tell which of two has the fault */           \

@@ -348,7 +348,6 @@ static int place_of(struct world *w, const struct debt *debt, const struct blob 
         return -1;
     }
     bool explained =
-        world_excuse(w, EXCUSE_trusted_rot, copies_trusted_rot(w, b)) ||
         world_excuse(w, EXCUSE_late_damage, copies_spoiled_after_reading(w, debt->content, b));
     return explained ? -1 : at;
 }

@@ -10,9 +10,8 @@ const char *const sim_excuse_names[EXCUSE_COUNT] = {
 };
 
 static const enum sim_excuse of_data[] = {
-    EXCUSE_late_damage,   EXCUSE_trusted_copy,  EXCUSE_trusted_rot,   EXCUSE_stray_copy,
-    EXCUSE_erased_upload, EXCUSE_no_manifest,   EXCUSE_unseen_orphan, EXCUSE_old_record,
-    EXCUSE_staged_damage, EXCUSE_rot_is_unseen, EXCUSE_open_file};
+    EXCUSE_late_damage,   EXCUSE_stray_copy, EXCUSE_erased_upload, EXCUSE_no_manifest,
+    EXCUSE_unseen_orphan, EXCUSE_old_record, EXCUSE_staged_damage, EXCUSE_open_file};
 
 /* The first @excused seeds need the excuse, several times. Every fourth one has blind spots. */
 static struct excuse_totals range_of(uint64_t seeds, enum sim_excuse excuse, uint64_t excused)
@@ -45,7 +44,7 @@ static void other_excuses_and_chosen_faults_have_no_ceiling(void **state)
     (void)state;
     struct excuse_totals totals = range_of(100, EXCUSE_partly, 100);
     check(excuses_show(&totals, true));
-    totals = range_of(100, EXCUSE_trusted_rot, 100);
+    totals = range_of(100, EXCUSE_late_damage, 100);
     check(excuses_show(&totals, false));
 }
 

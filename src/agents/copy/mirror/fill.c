@@ -102,6 +102,11 @@ static int send_bytes(struct filling *f, const struct manifest_piece *piece, str
     return rv;
 }
 
+static bool is_one_piece(const struct filling *f, const json_t *upload)
+{
+    return f->size <= json_int(upload, "piece_bytes", 0);
+}
+
 static int send_piece(struct filling *f, const json_t *upload, const struct manifest_piece *piece,
                       struct err *err)
 {
@@ -113,6 +118,9 @@ static int send_piece(struct filling *f, const json_t *upload, const struct mani
         sender_open(&sender, f->here, &f->gather, size);
         sender.keeps_spool = true;
         rv = sender_close(&sender, missing_chunks_send_piece(&sender.transfer, piece, err));
+        if (is_one_piece(f, upload)) { /* otherwise reserve_piece has counted them */
+            (void)atomic_fetch_add(&f->mi->chunks->reused_bytes, sender.transfer.had_bytes);
+        }
     } else if ((rv = chunks_find_places(f->mi->chunks, err)) == 0) {
         rv = send_bytes(f, piece, err);
     }
@@ -232,11 +240,12 @@ static int replace_upload(struct filling *f, struct err *err)
 }
 
 /* A copy may take days, in which the images are deleted with which it shares chunks. So before
- * anything crosses the link, the cluster keeps what it has of every piece. */
+ * anything crosses the link, the cluster keeps what it has of every piece. Sending a piece
+ * begins with that too, so a single one needs no extra pass. */
 static int send_missing(struct filling *f, const json_t *upload, struct err *err)
 {
     json_auto_t *rest = NULL;
-    if (!json_bool(upload, "by_manifest", false)) {
+    if (!json_bool(upload, "by_manifest", false) || is_one_piece(f, upload)) {
         return each_missing(f, upload, SEND, err);
     }
     int rv = each_missing(f, upload, RESERVE, err);

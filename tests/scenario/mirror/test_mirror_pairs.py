@@ -124,7 +124,7 @@ def quota(a, b, mirror, results):
     results.equal("a promoted image of the source is a warning", warned(b), {"promoted": 1})
     a.set(new, visibility="public")
     results.check("even a quiet run names an image that gains readers", new in Mirror.finish(mirror.start("--adopt", "--dry-run", "--quiet"))[2])
-    results.equal("an adoption that opens an image names it", codes(mirror.run("--adopt")[1], "notes")[new], "widened")
+    results.equal("an adoption that opens an image names it", codes(mirror.run("--adopt", "--yes")[1], "notes")[new], "widened")
 
 
 def pairs(a, b, mirror, results):

@@ -96,7 +96,8 @@ static int check_download(const struct import_job *job, struct err *err)
     if (job->kind != IMPORT_WEB || job->digests.count > 0) {
         return 0;
     }
-    if (job->download.is_web_page) {
+    /* The inspection has seen the data after it was unpacked. */
+    if (job->download.is_web_page || inspect_verdict(i)->data_is.kind == DATA_WEB_PAGE) {
         return err_set(err, TSR_EMEDIA,
                        "The server has sent an HTML page instead of an image. Perhaps the URL "
                        "leads to a login, or to a page about the file.");

@@ -11,7 +11,7 @@ from lib.samples import partitioned
 
 PAGE = b"<!-- portal -->\n<!DOCTYPE html>\n<html><head><title>Sign in</title></head><body>Please sign in.</body></html>\n"
 DISK = partitioned()
-FILES = {"page": PAGE, "disk": DISK, "cut": DISK[:4096], "cut.gz": gzip.compress(DISK[:4096])}
+FILES = {"page": PAGE, "page.gz": gzip.compress(PAGE), "disk": DISK, "cut": DISK[:4096], "cut.gz": gzip.compress(DISK[:4096])}
 
 
 class Server(http.server.BaseHTTPRequestHandler):
@@ -68,6 +68,8 @@ def login_page(results, host, base):
     code, said = host.command("image", "upload", f"{base}/chunked/page")
     results.check("the command fails, and says why", code == 1 and "HTML page" in said, said)
     results.equal("it leaves no image", host.call("GET", "/v2/images").json()["images"], before)
+    data, message = imported(host, f"{base}/length/page.gz", unpack=True)
+    results.check("nor is one that comes compressed", data is None and "HTML page" in message, message)
     results.equal("a checksum shows that the page is meant", imported(host, f"{base}/length/page", checksum=checksum("page"))[0], PAGE)
 
 

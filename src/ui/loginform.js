@@ -5,6 +5,7 @@ import { loginFailure, reworded } from './failure.js';
 import { abandonLogin, enter, logIn, logInWith, logOut, loggingOut, logoutFailure } from './login.js';
 import { ended, lastDomain, onChange, onForget, session } from './session.js';
 import { html, labelled, nothing, problem, update } from './ui.js';
+import { cap } from './words.js';
 import { Stopped } from './work.js';
 
 const loginState = { busy: false, error: null, choice: null, way: 'password' };
@@ -112,7 +113,9 @@ export function logoutNotice() {
     return loggingOut() && !session ? html`<p class="mut" role="status">Ending your login on the hosts…</p>` : nothing;
   }
   const help = 'Keep this tab open: it goes on trying.';
-  return problem(reworded(logoutFailure, `The login that you left is still valid. ${logoutFailure.message}`, help));
+  return problem(
+    reworded(logoutFailure, `The login that you left is still valid. ${cap(logoutFailure.message)}`, help),
+  );
 }
 
 export const loginCard = () => html`<main class="card login">${logoutNotice()}${loginForm()}</main>`;

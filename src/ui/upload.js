@@ -218,12 +218,13 @@ export function startUpload(file, mark, fields, unpacking = {}) {
   const earlier = unfinishedWith(mark).find((other) => choicesOf(other) === choicesOf(job));
   if (earlier) {
     earlier.file = file;
-    return resumeJob(earlier);
+    resumeJob(earlier);
+    return;
   }
   job.keep();
   jobs.push(job);
-  job.running = claim(job);
-  return Promise.resolve(job.running).then(runNext);
+  job.running = Promise.resolve(claim(job));
+  job.running.then(runNext);
 }
 
 /** Several files are an exported folder. */
@@ -261,7 +262,7 @@ export async function startOver(job, files) {
   const file = await oneFileOf(files);
   const mark = await markOf(file);
   await dropJob(job);
-  await startUpload(file, mark, job.fields, { disk: job.disk, allDisks: job.allDisks });
+  startUpload(file, mark, job.fields, { disk: job.disk, allDisks: job.allDisks });
 }
 
 /** Names the disks of an archive whose import has failed. The file is not sent again if the hosts still have it. */

@@ -26,7 +26,7 @@ def lists(me, names):
 def stock(cluster, results, source):
     admin, ann = Shell(cluster, results, cluster.rc("admin")), Shell(cluster, results, cluster.rc("demo"))
     admin("head -c 1000 /dev/urandom > f; tessera project create partners; tessera image upload f --name fedora --community --owner partners;"
-          "tessera image upload f --name gift --owner partners; tessera image share gift demo")
+          'gift=$(tessera image upload f --name gift --shared --owner partners); tessera image share "$gift" demo')
     ann(f"for name in '{WINDOWS}11' '{WINDOWS}12' debian old; do tessera image upload f --name \"$name\"; done; tessera image set old --hidden")
     with lib.Client(cluster, "host1", "demo") as owner, lib.Client(cluster, "host1", "admin") as operator:
         image = owner.create("broken").json()["id"]

@@ -21,6 +21,11 @@ void previous_release_complete_report(json_t *report)
     }
 }
 
+void previous_release_complete_cache_report(json_t *report)
+{
+    json_set_bool(report, "maps", true);
+}
+
 void previous_release_complete_join(json_t *request)
 {
     json_set_bool(request, "generations", true);

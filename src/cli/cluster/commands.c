@@ -78,8 +78,9 @@ const struct cli_command cli_cluster_commands[] = {
         .operands = "NAME [VALUE]",
         .group = CLI_GROUP_CLUSTER,
         .help = "Change or clear a cluster-wide setting",
-        .details = "`config unset` clears a setting. For those that 0.4.0 stored, so does a "
-                   "missing value.",
+        .details =
+            "`config unset` clears a setting. For `replicas`, and for those that no settings "
+            "file can have, so does a missing value.",
         .examples = CLI_EXAMPLES("tessera config set replicas 2"),
         .run = cmd_config_set,
     },

@@ -124,7 +124,7 @@ static void print_transfers(const json_t *answer)
         (void)printf("    and %lld more\n", (long long)count - (long long)json_array_size(list));
     }
     if (json_array_size(json_arr(answer, "transfers_unknown")) > 0) {
-        (void)puts("  These hosts are down or too old to list their transfers:");
+        (void)puts("  These hosts did not list their transfers:");
         hosts_print_names(json_arr(answer, "transfers_unknown"), 0);
     }
 }
@@ -216,7 +216,7 @@ static void print_stop(const json_t *answer)
     }
     if (json_array_size(json_arr(answer, "unanswered_hosts")) > 0) {
         (void)puts("  These hosts cannot confirm their replicas (they are down, in maintenance, "
-                   "too old or without their disk):");
+                   "or without their disk):");
         hosts_print_names(json_arr(answer, "unanswered_hosts"), 0);
     }
     if (risk > 0) {

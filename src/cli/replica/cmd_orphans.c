@@ -98,9 +98,6 @@ static void ask_host(struct survey *s, const char *host, int64_t id)
             trouble = reason_of(s->cli, status, answer);
         } else if (json_bool(answer, "stale", false)) {
             trouble = "it is behind, or has no quorum";
-        } else if (s->recovers && json_arr(answer, "manifests") == NULL &&
-                   json_int(answer, "count", 0) > 0) {
-            trouble = "an older version cannot list them: upgrade all hosts first";
         } else if (after[0] == '\0' && json_str(answer, "listing") != NULL) {
             (void)json_set_str(s->listings, host, json_str(answer, "listing"));
         }

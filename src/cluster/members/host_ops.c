@@ -340,7 +340,7 @@ static void refuse_needed(struct departure *d, const struct guard_result *result
     char text[ERR_MSG_SIZE], images[COUNT_TEXT], silent[72] = "";
     json_auto_t *names = guard_silent_names(d->op->c, result);
     if (json_array_size(names) > 0) {
-        (void)snprintf(silent, sizeof(silent), "; %.32s is down, leaving or too old",
+        (void)snprintf(silent, sizeof(silent), "; %.32s is down or leaving",
                        json_string_value(json_array_get(names, 0)));
     }
     (void)snprintf(text, sizeof(text),

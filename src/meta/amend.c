@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "meta/view.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/meta/amend.h"
 
@@ -29,6 +30,20 @@ json_t *meta_guard(const char *image_id, int64_t version)
 {
     return json_pack("{s:s, s:s, s:I, s:b}", "op", "image.update", "id", image_id, "version",
                      (json_int_t)version, "guard", true);
+}
+
+/* No command raises the version alone. The number of replicas can be changed and set back without
+ * any other effect, not even on updated_at. */
+void meta_guard_raise(const json_t *image, json_t *commands)
+{
+    json_t *wanted = json_object_get(image, "replicas_wanted");
+    json_auto_t *other = json_integer(json_integer_value(wanted) == 1 ? 2 : 1);
+    json_t *const counts[] = {other, wanted};
+    for (size_t i = 0; i < array_len(counts); i++) {
+        json_t *command = json_pack("{s:s, s:s, s:O?, s:b}", "op", "image.replicas", "id",
+                                    json_str(image, "id"), "count", counts[i], "guard", true);
+        (void)json_array_append_new(commands, tsr_need(command));
+    }
 }
 
 /* The outcome of a repeated request may be that of a batch with other commands than the present

@@ -19,6 +19,10 @@ enum { META_NO_VERSION = 0 };
 /* A command for a batch. It changes nothing, and is refused unless the image has @version. NULL:
  * out of memory. */
 json_t *meta_guard(const char *image_id, int64_t version);
+/* Appends commands to the array @commands that raise the version of the record @image, and leave
+ * all else as it is. So the guards of other batches notice this one. They must follow a guard for
+ * that record, and count as guards themselves. */
+void meta_guard_raise(const json_t *image, json_t *commands);
 static inline bool meta_is_guard(const json_t *command)
 {
     return json_bool(command, "guard", false);

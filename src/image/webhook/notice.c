@@ -12,7 +12,6 @@
 #include "image/webhook/describe.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/json.h"
-#include "tessera/base/str.h"
 #include "tessera/meta/amend.h"
 #include "tessera/meta/directory.h"
 
@@ -96,23 +95,51 @@ static size_t first_told(const json_t *parts)
     return i;
 }
 
-/* Adds a guard for each image that exists and that @parts may change. A member has no version, and
- * its messages do not depend on the image's record. */
-static void add_guards(struct meta_view *view, const json_t *parts, json_t *additions)
+static bool has_record_of(const json_t *changes, const char *list, const char *key, const char *id)
+{
+    const json_t *records = json_arr(changes, list);
+    for (size_t i = 0; i < json_array_size(records); i++) {
+        const json_t *change = json_array_get(records, i), *next = json_obj(change, "next");
+        if (strcmp(json_str_or(next != NULL ? next : json_obj(change, "old"), key, ""), id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool checks_version(const json_t *parts, const char *id)
+{
+    for (size_t i = 0; i < json_array_size(parts); i++) {
+        const json_t *part = json_array_get(parts, i);
+        if (is_told(part) && strcmp(json_str_or(part, "id", ""), id) == 0 &&
+            json_is_integer(json_object_get(part, "version"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds a guard for each image that exists and that @parts may change. A member has no version of
+ * its own, so a change of members alone raises that of their image. */
+static void add_guards(struct meta_view *view, const json_t *parts, const json_t *changes,
+                       json_t *additions)
 {
     json_auto_t *guarded = json_object();
     for (size_t i = 0; i < json_array_size(parts); i++) {
         const json_t *part = json_array_get(parts, i);
         const char *id = json_str(part, "id");
         json_auto_t *image = NULL;
-        if (!is_told(part) || id == NULL || str_starts(json_str(part, "op"), "member.") ||
-            json_object_get(guarded, id) != NULL) {
+        if (!is_told(part) || id == NULL || json_object_get(guarded, id) != NULL) {
             continue;
         }
         (void)json_set_bool(guarded, id, true);
-        bool guards_itself = json_is_integer(json_object_get(part, "version"));
-        if (!guards_itself && meta_image_get(view, id, &image) == 0) {
-            (void)json_array_append_new(additions, meta_guard(id, json_int(image, "version", 0)));
+        if (checks_version(parts, id) || meta_image_get(view, id, &image) != 0) {
+            continue;
+        }
+        (void)json_array_append_new(additions, meta_guard(id, json_int(image, "version", 0)));
+        if (has_record_of(changes, "members", "image_id", id) &&
+            !has_record_of(changes, "images", "id", id)) {
+            meta_guard_raise(image, additions);
         }
     }
 }
@@ -155,7 +182,7 @@ json_t *notice_with(struct meta *meta, struct loop *loop, json_t *command)
     }
     int64_t now_us = loop_wall_us(loop);
     if (meta_view_open(meta, &view) == 0 && meta_preview(view, command, now_us, &changes) == 0) {
-        add_guards(view, parts, additions);
+        add_guards(view, parts, changes, additions);
         add_notices(view, loop, changes, now_us, additions);
     } else {
         /* Only the log may refuse a command, because it knows whether that is a repetition. If the

@@ -352,6 +352,44 @@ static void messages_lead_from_record_to_record_while_changes_race(void **state)
     }
 }
 
+static void the_last_message_of_a_member_has_its_answer_while_answers_race(void **state)
+{
+    (void)state;
+    enum { ROUNDS = 60, AT_ONCE = 3 };
+    static const char *const answers[] = {"pending", "accepted", "rejected"};
+    char told[16] = "pending";
+    check_ok(change("'op':'image.replicas','count':1"));
+    check_ok(change("'op':'member.add','member':'p'"));
+    json_decref(take_notices());
+    json_auto_t *before = world_record(&w, id);
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct request requests[AT_ONCE];
+        for (size_t i = 0; i < AT_ONCE; i++) {
+            start(&requests[i],
+                  json_pack("{s:s, s:s, s:s, s:s}", "op", "member.status", "id", id, "member", "p",
+                            "status", answers[draw(array_len(answers))]),
+                  NULL);
+        }
+        for (size_t i = 0; i < AT_ONCE; i++) {
+            check_ok(outcome(&requests[i]));
+        }
+        json_auto_t *notices = take_notices(), *member = NULL;
+        for (size_t i = 0; i < json_array_size(notices); i++) {
+            const char *status =
+                json_str(json_obj(json_array_get(notices, i), "payload"), "status");
+            check(strcmp(status, told) != 0);
+            check(str_copy(told, sizeof(told), status));
+        }
+        meta_view_auto_t *view = NULL;
+        check_ok(meta_view_open(w.meta, &view));
+        check_ok(meta_member_get(view, id, "p", &member));
+        check_str(told, json_str(member, "status"));
+    }
+    json_auto_t *after = world_record(&w, id);
+    check_ok(json_object_set(after, "version", json_object_get(before, "version")));
+    check(json_equal(before, after));
+}
+
 #define with(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 TEST_MAIN(with(each_change_has_the_names_that_glance_gives_it),
@@ -361,4 +399,5 @@ TEST_MAIN(with(each_change_has_the_names_that_glance_gives_it),
           with(a_request_that_always_comes_second_succeeds),
           with(a_notice_follows_those_of_a_host_whose_clock_is_ahead),
           with(the_batch_keeps_the_marks_of_its_command), with(huge_properties_are_left_out),
-          with(messages_lead_from_record_to_record_while_changes_race))
+          with(messages_lead_from_record_to_record_while_changes_race),
+          with(the_last_message_of_a_member_has_its_answer_while_answers_race))

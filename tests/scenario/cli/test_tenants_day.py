@@ -162,7 +162,8 @@ def strangers(cluster, results, admin, ann, bob):
             "image unlink": "--all", "image set-replicas": "1", "cache warm": "--all", "image copy": "--name copy"}
     for name in (c["name"] for c in commands):
         of_another_list = name in ("image accept", "image reject", "image undelete", "image purge")
-        admin.refused(f"tessera {name} twin {more.get(name, '')}", 3, "ID or name" if of_another_list else twin)
+        words = "no mirrored image" if name == "mirror promote" else "ID or name" if of_another_list else twin
+        admin.refused(f"tessera {name} twin {more.get(name, '')}", 3, words)
     for words in ("download planted", "show planted", "export planted planted-export", "link planted"):
         ann.refused(f"tessera image {words}", 3, ann.environment["PROJECT"])
     results.equal("its ID finds it, and its owner uses the name", ann.fields(planted, "name") + bob.fields("planted", "id"), ["planted", planted])

@@ -97,7 +97,7 @@ static void complete_base(struct site_link *here, const json_t *mark)
 /* A failover must go on whatever is wrong here, so a failure to find that out is only a warning. */
 static void warn_unchecked(const struct err *why)
 {
-    observer_problem("warning: %s. Run `tessera image verify --all --quick` afterwards", why->msg);
+    observer_problem("warning: %s. `tessera status` says whether data is lost", why->msg);
 }
 
 static void note_data(struct site_link *here, const json_t *faults, const json_t *mark,

@@ -83,14 +83,11 @@ static int create(struct cli *cli, const json_t *body, char *id, size_t id_size)
 }
 
 /* Whether the file still is what was sent, which had the SHA-512 @sent. */
-static int compare_source(struct pieces *p, struct source *s, const char *sent)
+static int compare_source(struct pieces *p, const struct source *s, const char *sent)
 {
     char now[DIGEST_TEXT];
     if (s->begin < 0) {
         return CLI_OK;
-    }
-    if (vendor_sum_end(&s->sent_sum, &(struct err){0}) != 0) {
-        return cli_exit_code(pieces_changed(p));
     }
     if (s->checked && S_ISREG(s->file.was.st_mode) && file_view_change(&s->view) == FILE_SAME) {
         return CLI_OK; /* two passes have found the vendor's bytes */

@@ -151,6 +151,16 @@ long source_read_data(struct source *s, void *data, size_t size)
     return n == 0 ? vendor_sum_end(&s->sum, &s->err) : n;
 }
 
+/* The last bytes of a file leave only if all that were sent match its vendor's checksum too. */
+static bool is_as_checked(struct source *s, const void *data, size_t size)
+{
+    if (s->sent_sum.digest == NULL) {
+        return true;
+    }
+    digest_update(s->sent_sum.digest, data, size);
+    return (size > 0 && s->sent < s->size) || vendor_sum_end(&s->sent_sum, &(struct err){0}) == 0;
+}
+
 /* An error breaks the request off, so that the image never becomes active. */
 long source_read_body(void *arg, void *data, size_t size)
 {
@@ -170,10 +180,10 @@ long source_read_body(void *arg, void *data, size_t size)
     if (s->sha512 != NULL) {
         digest_update(s->sha512, data, (size_t)n);
     }
-    if (s->sent_sum.digest != NULL) {
-        digest_update(s->sent_sum.digest, data, (size_t)n);
-    }
     s->sent += n;
+    if (!is_as_checked(s, data, (size_t)n)) {
+        return err_set(&s->err, TSR_EIO, "it changed while it was read: start again");
+    }
     if (s->probe != NULL && inspect_write(s->probe, data, (size_t)n, &(struct err){0}) != 0) {
         inspect_free(s->probe);
         s->probe = NULL;

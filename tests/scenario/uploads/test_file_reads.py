@@ -1,11 +1,12 @@
-"""Comparing a file with a checksum costs no further read of it."""
+"""Comparing a file with a checksum costs no further read of it, and bytes that change after that never become an image."""
 import hashlib
+import mmap
 import os
 import pathlib
 import subprocess
 
 import lib
-from lib import machines
+from lib import gated_command, machines
 
 MIB = 1 << 20
 
@@ -46,5 +47,26 @@ def whole_and_in_pieces(site, results):
         upload_and_import(site, results, host, size)
 
 
+def changed_while_sent(site, results):
+    """The writer has the file mapped, so its times stay."""
+    host, = site.cluster(1)
+    gate = gated_command.Gate(os.path.join(site.dir, "gate"), host.socket)
+    for size in (20 * MIB, 200 * MIB):
+        data, path = os.urandom(MIB) * (size // MIB), pathlib.Path(site.dir, f"disk{size}")
+        path.write_bytes(data)
+        with path.open("r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
+            mapped[-1] = data[-1]
+            gate.close(MIB)
+            with subprocess.Popen([gated_command.TESSERA, "--socket", gate.path, "-q", "image", "upload", path, "--sha256",
+                                   hashlib.sha256(data).hexdigest()], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as command:
+                lib.wait_for(lambda: gate.held.is_set() or command.poll() is not None, 60)
+                mapped[-1] ^= 1
+                gate.let_pass()
+                said = command.communicate(timeout=120)[1]
+        results.check(f"an upload of {size} bytes fails, and says why", command.returncode == 1 and "changed while it was" in said, said)
+        lib.wait_for(lambda: " image.deleted " in host.log(), 20)
+        results.check("and no image was active meanwhile", " image.uploaded " not in host.log())
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("file_reads", whole_and_in_pieces))
+    raise SystemExit(machines.run("file_reads", whole_and_in_pieces, changed_while_sent))

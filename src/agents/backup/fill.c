@@ -34,6 +34,7 @@ struct image {
     int64_t size, done;
     const char *earlier_cause;
     struct site_link *link;
+    struct fill_attempt attempt;
     bool alone;
     bool has_data, unserved;
     struct err err; /* why it is unserved, or why the cluster could not be asked */
@@ -202,6 +203,7 @@ static enum batch_result send_image(struct image *i, const char *manifest)
                              .image = i->id,
                              .manifest = manifest,
                              .refused = i->alone ? &i->f->refused : &in_company,
+                             .attempt = &i->attempt,
                              .turns = &i->f->turns,
                              .progress = note_progress,
                              .arg = i};

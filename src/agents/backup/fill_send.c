@@ -161,6 +161,13 @@ static enum fill_sent outcome_of(int status)
     }
 }
 
+/* How many of the @had_bytes that the cluster has now came with the attempt @before. */
+static int64_t kept_from(const struct fill_attempt *before, int64_t had_bytes)
+{
+    int64_t gained = had_bytes > before->had_bytes ? had_bytes - before->had_bytes : 0;
+    return gained < before->sent_bytes ? gained : before->sent_bytes;
+}
+
 static enum fill_sent send_chunks(struct sending *x)
 {
     struct fill_send *s = x->s;
@@ -177,8 +184,10 @@ static enum fill_sent send_chunks(struct sending *x)
         x->found_damage = x->sent_part = false;
         rv = missing_chunks_refill(&t, s->image, &s->err);
     }
-    s->sent_bytes = rv == 0 || (x->sent_part && t.source_failed) ? t.sent_bytes : 0;
-    s->sent_all = rv == 0 && t.had_bytes == 0;
+    int64_t earlier = kept_from(s->attempt, t.had_bytes);
+    *s->attempt = (struct fill_attempt){.had_bytes = t.had_bytes, .sent_bytes = t.sent_bytes};
+    s->sent_bytes = rv == 0 || (x->sent_part && t.source_failed) ? t.sent_bytes + earlier : 0;
+    s->sent_all = rv == 0 && t.had_bytes == earlier;
     if (rv == TSR_ENOSPC && x->room.plain.n > 0) {
         note_refused(s->refused, x->room);
     }

@@ -30,12 +30,18 @@ struct fill_refused {
     struct fill_room least; /* data that reaches both figures does not fit either */
 };
 
+/* The last attempt to send an image. The hosts may keep chunks of one that they have refused. */
+struct fill_attempt {
+    int64_t had_bytes, sent_bytes;
+};
+
 struct fill_send {
     struct site_link *link;
     const struct backup_dir *dir;
     const char *image, *manifest; /* its id, and the digest in hexadecimal digits */
     struct fill_refused *refused;
-    struct turns *turns; /* of chunks; it waits for other images that share one */
+    struct fill_attempt *attempt; /* zeros before the image's first one */
+    struct turns *turns;          /* of chunks; it waits for other images that share one */
     void (*progress)(void *arg, int64_t done);
     void *arg;
     /* out */

@@ -130,6 +130,7 @@ def little_room(site, results):
         whole = served(host, images)
         results.check("the restore fails, and says what helps", code == 1 and "add a disk" in said, said)
         results.equal("three images fit, as they do one by one", len(whole), 3)
+        results.check("the summary counts all their bytes", "36.0 MiB came from the backup" in said, said)
         results.equal("the others are named", [image for image, _ in images if image not in said], whole)
     finally:
         host.kill()

@@ -48,6 +48,7 @@ struct site {
     const char *socket, *ca_file; /* these go before @cloud */
     const char *header;           /* every request has it; may be NULL */
     bool needs_quorum;            /* site_call fails if a host answers from an old state */
+    bool interruptible;           /* after interrupt_came, calls end with TSR_ECANCELED */
     uint64_t stall_ms;            /* how long site_call bears silence; 0: two minutes */
     struct shared_token *token;   /* borrowed; NULL: requests have none */
     struct login_way login;       /* how it is renewed */

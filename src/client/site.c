@@ -12,12 +12,13 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/login.h"
 #include "tessera/client/observer.h"
 #include "tessera/client/retry.h"
 
 enum { AGAIN_MAX = 5, HEADER_ROOM = LOGIN_TOKEN + 32 };
-enum { URL_ROOM = 4096, TOLD_MS = 5000 };
+enum { URL_ROOM = 4096, TOLD_MS = 5000, NAP_MS = 200 };
 
 bool site_pins_add(struct site_pins *pins, const char *text)
 {
@@ -180,6 +181,19 @@ static bool may_repeat(const struct http_client_request *request, int status)
     return reads && request->write_body == NULL;
 }
 
+static bool is_interrupted(const struct site *s)
+{
+    return s->interruptible && interrupt_came();
+}
+
+/* A signal wakes only one of the threads. */
+static void pause_for(const struct site *s, int64_t ms)
+{
+    for (; ms > 0 && !is_interrupted(s); ms -= NAP_MS) {
+        retry_pause(ms < NAP_MS ? ms : NAP_MS);
+    }
+}
+
 int site_transfer(struct site_link *link, const char *path,
                   const struct http_client_request *request, struct http_client_reply *reply,
                   struct err *err)
@@ -192,8 +206,14 @@ int site_transfer(struct site_link *link, const char *path,
                        path);
         r.url = url;
     }
-    for (;;) {
+    if (link->site->interruptible && r.stop == NULL) {
+        r.stop = interrupt_stops;
+    }
+    while (!is_interrupted(link->site)) {
         int status = call_logged_in(link, &r, reply, err);
+        if (status < 0 && is_interrupted(link->site)) {
+            break;
+        }
         int64_t ms = may_repeat(&r, status) ? retry_next_ms(&retry, status, reply) : -1;
         if (ms < 0) {
             return status;
@@ -203,8 +223,9 @@ int site_transfer(struct site_link *link, const char *path,
                           link->site->name, status, (long long)(ms / 1000));
         }
         http_client_reply_free(reply);
-        retry_pause(ms);
+        pause_for(link->site, ms);
     }
+    return err_set(err, TSR_ECANCELED, "the command was interrupted before the reply");
 }
 
 /* Extracts the text of an HTML page, after its heading. */
@@ -301,7 +322,9 @@ int site_call(struct site_link *link, const char *method, const char *path, cons
     int status = site_send_json(link, path, &request, body, &reply, &why);
     if (status < 0) {
         (void)err_set(err, status, "%s%s: %s", link->site->name,
-                      status == TSR_EUNAUTHORIZED ? "" : " does not answer", why.msg);
+                      status == TSR_EUNAUTHORIZED || status == TSR_ECANCELED ? ""
+                                                                             : " does not answer",
+                      why.msg);
         return status;
     }
     if (link->site->needs_quorum &&

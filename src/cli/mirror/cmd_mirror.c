@@ -129,6 +129,18 @@ static int remember(const struct mirror *mi, struct site_link *here, struct err 
     return mirror_tell(here, mi->source.cluster, event, more, NULL, err);
 }
 
+/* A signal ends the command at once while the question of --adopt is open. */
+static int confirm(struct mirror *mi, struct worker *w, struct err *err)
+{
+    if (interrupt_came()) {
+        return err_set(err, TSR_ECANCELED, "interrupted");
+    }
+    interrupt_release();
+    int rv = take_back_confirm(mi, w, err);
+    interrupt_hold();
+    return rv;
+}
+
 static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
 {
     struct worker w = migration_worker(&mi->m);
@@ -146,7 +158,7 @@ static int prepare(struct mirror *mi, struct closing *closing, struct err *err)
                      "no images of this cluster in a failover");
     }
     if (rv == 0) {
-        rv = take_back_confirm(mi, &w, err);
+        rv = confirm(mi, &w, err);
     }
     if (rv == 0 && !mi->m.dry_run) {
         rv = remember(mi, &w.target, err);
@@ -160,11 +172,15 @@ static int end_way_back(struct mirror *mi, struct err *err)
     site_link_auto_t here = site_link_new(&mi->own_images);
     json_auto_t *marks = json_array(), *staying = json_array(), *result = NULL;
     int rv = mirror_find_promotable(&here, mi->source.cluster, marks, staying, err);
-    if (rv != 0 || (rv = mirror_promote(&here, marks, &result, err)) != 0 ||
-        (rv = mirror_end_way_back(&here, mi->source.cluster, err)) != 0) {
+    if (rv != 0) {
         return rv;
     }
+    rv = mirror_promote(&here, marks, &result, err);
     mi->promoted = json_incref(json_arr(result, "promoted"));
+    if (rv != 0 || (rv = mirror_end_way_back(&here, mi->source.cluster, err)) != 0) {
+        mi->promoted_in_part = true;
+        return rv;
+    }
     mi->ended = json_array_size(staying) == 0;
     return 0;
 }
@@ -207,6 +223,15 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
     return promotes ? end_way_back(mi, err) : rv;
 }
 
+/* Prints what the run has done, also if a signal has come, which then ends the command. */
+static void conclude(const struct cli *cli, const struct mirror *mi, json_t **facts_out)
+{
+    json_auto_t *result = mirror_summary(mi, facts_out);
+    mirror_report_result(cli, mi, result);
+    (void)fflush(stdout);
+    interrupt_release();
+}
+
 /* Returns the exit code. If that is not CLI_OK, @err says why. */
 static int run(struct cli *cli, struct mirror *mi, struct closing *closing, json_t **facts_out,
                struct err *err)
@@ -218,7 +243,14 @@ static int run(struct cli *cli, struct mirror *mi, struct closing *closing, json
     mi->own_images.name = m->target.name = "this cluster";
     m->target.needs_quorum = m->source.site.needs_quorum = true;
     m->source.site.stall_ms = CHUNKS_STALL_MS;
+    m->source.site.interruptible = m->target.interruptible = mi->own_images.interruptible = true;
+    interrupt_say("\ntessera: interrupted. The next run continues\n");
+    interrupt_hold();
     if (prepare(mi, closing, err) != 0) {
+        if (interrupt_came() && cli->json) {
+            conclude(cli, mi, facts_out);
+        }
+        interrupt_release();
         if (mi->declined) {
             return err->code == TSR_ECANCELED ? CLI_REFUSED : CLI_USAGE;
         }
@@ -235,11 +267,9 @@ static int run(struct cli *cli, struct mirror *mi, struct closing *closing, json
                       "To go back to the source, first run `tessera mirror promote --all` there\n",
                       str_count(images, mi->followed, "promoted image"));
     }
-    interrupt_say("\ntessera: interrupted. The next run continues\n");
     mirror_report_scope(cli, mi);
     int rv = follow(mi, closing, err);
-    json_auto_t *result = mirror_summary(mi, facts_out);
-    mirror_report_result(cli, mi, result);
+    conclude(cli, mi, facts_out);
     if (rv != 0) {
         return migration_say(err);
     }

@@ -161,14 +161,21 @@ static int read_named(struct cli *cli, json_t *marks)
 {
     json_auto_t *all = tsr_need(json_array());
     int rv = cli->argc > 0 ? read_marks(cli, collect_all, all) : CLI_OK;
-    for (int n = 0; n < cli->argc && rv == CLI_OK; n++) {
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    for (int n = 0; n < cli->argc; n++) {
         json_auto_t *found = find_marks(all, cli->argv[n]);
         const json_t *mark = json_array_get(found, 0);
         if (json_array_size(found) != 1) {
-            rv = refuse_word(cli->argv[n], found);
+            int refused = refuse_word(cli->argv[n], found);
+            rv = rv == CLI_OK ? refused : rv;
         } else if (!has_mark(marks, json_str_or(mark, "id", ""))) {
             collect(marks, mark);
         }
+    }
+    if (rv != CLI_OK && cli->argc > 1) {
+        (void)fputs("tessera: nothing was promoted\n", stderr);
     }
     return rv;
 }

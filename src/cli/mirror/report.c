@@ -167,7 +167,7 @@ static void print_result(const struct mirror *mi, json_t *result)
            (long long)json_int(result, "copied", 0), (long long)json_int(result, "updated", 0),
            (long long)json_int(result, "deactivated", 0), (long long)json_int(result, "deleted", 0),
            link, reused);
-    if (mi->promoted != NULL) {
+    if (mi->promoted != NULL && !mi->promoted_in_part) {
         printf("Promoted %s. Point clients at this site, and run `tessera mirror --from source "
                "--adopt` at the other one.\n",
                str_count(images, (int64_t)json_array_size(mi->promoted), "image"));

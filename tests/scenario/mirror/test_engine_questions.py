@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import signal
 import socket
 
 import lib
@@ -23,6 +24,23 @@ class VanishingHost(RequestGate):
                 if self.seen == 2:
                     os.unlink(self.path)
                     source.shutdown(socket.SHUT_RDWR)
+                target.sendall(data)
+            target.shutdown(socket.SHUT_WR)
+
+
+class WatchedHost(RequestGate):
+    """Calls action() once, before it passes on the first request that begins with @words."""
+
+    def __init__(self, cluster, words, action):
+        self.waits_for, self.before = words, action
+        super().__init__(os.path.join(cluster.dir, "watched"), cluster.host("host1")["admin_socket"])
+
+    def pass_on(self, source, target):  # pylint: disable=arguments-differ
+        with contextlib.suppress(OSError):
+            while data := source.recv(64 * 1024):
+                if not self.struck.is_set() and data.startswith(self.waits_for):
+                    self.struck.set()
+                    self.before()
                 target.sendall(data)
             target.shutdown(socket.SHUT_WR)
 
@@ -117,11 +135,41 @@ def promotion(results, east, west, there, here):
                   f'unknown whether image "renamed" ({late[0]})' in done.stderr, str(done))
 
 
+def outcomes(results, east, west, there, here):
+    mirror = mirrors.Mirror(east, west, east.host("host1")["api_url"])
+    for number in (signal.SIGINT, signal.SIGTERM):
+        small = mirrors.upload(there, "small", b"data", tags=[number.name])
+        large = mirrors.upload(there, "large", os.urandom(4 << 20), tags=[number.name])
+        run = mirror.start("--json", "--tag", number.name, "--rate", "16KiB")
+        lib.wait_for(lambda small=small: here.show(small).json().get("status") == "active", 60)
+        lib.wait_for(lambda large=large: here.show(large).status == 200, 60)
+        run.send_signal(number)
+        code, result, said = mirror.finish(run, 30)
+        results.equal(f"after {number.name} in a slow copy, the JSON names the unfinished image, and the signal ends the command",
+                      (code, large in mirrors.codes(result, "problems"), result.get("unfinished", 0) > 0, "interrupted" in said), (-number, True, True, True))
+        results.equal("the next run finishes it", (mirror.run("--tag", number.name)[0], here.show(large).json()["status"]), (0, "active"))
+
+    first, second, third = (mirrors.upload(there, name, b"data", tags=["three"]) for name in ("one", "two", "three"))
+    assert mirror.run("--tag", "three")[0] == 0
+    done = remedy.tessera("mirror", "promote", "typo", first, "slip", socket=west.host("host1")["admin_socket"])
+    results.check("each mistyped name is told", done.returncode == 3 and all(word in done.stderr for word in ("typo", "slip", "nothing was promoted")), str(done))
+
+    def vanishes():
+        remedy.on(west, "host1", "mirror", "promote", first)
+        assert here.delete(first).status == 204
+
+    gate = WatchedHost(west, b"DELETE /v1/mirror/images", vanishes)
+    done = remedy.tessera("mirror", "promote", first, second, third, "--json", socket=gate.path)
+    results.equal("a refusal does not hold up the other images", json.loads(done.stdout)["promoted"], [second, third])
+    results.check("it is told, and the command fails", done.returncode != 0 and f"({first}) was not promoted" in done.stderr, str(done))
+
+
 def body(source, results):
     with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
         migration(results, source, target, there, here)
     with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
         promotion(results, source, target, there, here)
+        outcomes(results, source, target, there, here)
 
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/checksum.h"
 #include "tessera/client/format.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/retry.h"
 #include "tessera/model/image_status.h"
 #include "tessera/sys/clock.h"
@@ -435,7 +436,7 @@ static bool target_is_gone(const struct worker *w, struct err *err)
 static bool comes_back(struct worker *w, struct err *err)
 {
     struct retry retry = retry_begin(RETRY_FAILOVER);
-    while (retry_again(&retry, TSR_EUNAVAILABLE)) {
+    while (!interrupt_came() && retry_again(&retry, TSR_EUNAVAILABLE)) {
         if (!target_is_gone(w, err)) {
             return true;
         }

@@ -7,6 +7,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/by_manifest.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/retry.h"
 #include "tessera/model/chunk_stream.h"
 #include "tessera/sys/clock.h"
@@ -143,6 +144,7 @@ struct arrival {
 /* A reader that pauses slows the sender down. */
 static void pay(struct chunks *s, size_t bytes)
 {
+    enum { NAP_MS = 200 };
     (void)atomic_fetch_add(&s->link_bytes, (long long)bytes);
     if (s->rate == 0) {
         return;
@@ -152,8 +154,10 @@ static void pay(struct chunks *s, size_t bytes)
     s->paid_us = (s->paid_us > now ? s->paid_us : now) + bytes * 1000000 / (uint64_t)s->rate;
     uint64_t wait_us = s->paid_us - now;
     (void)pthread_mutex_unlock(&s->lock);
-    if (wait_us >= 20000) { /* shorter pauses are not exact */
-        retry_pause((int64_t)(wait_us / 1000) - 10);
+    /* Shorter pauses are not exact. It naps, because a signal wakes only one of the threads. */
+    for (int64_t ms = wait_us >= 20000 ? (int64_t)(wait_us / 1000) - 10 : 0;
+         ms > 0 && !interrupt_came(); ms -= NAP_MS) {
+        retry_pause(ms < NAP_MS ? ms : NAP_MS);
     }
 }
 
@@ -166,7 +170,7 @@ static int take_body(void *arg, const void *data, size_t size)
     if (a->paid_by != NULL) {
         pay(a->paid_by, size);
     }
-    return buf_append(a->body, data, size);
+    return interrupt_came() ? TSR_ECANCELED : buf_append(a->body, data, size);
 }
 
 static int get_range(struct site_link *link, const char *path, uint64_t offset, size_t size,

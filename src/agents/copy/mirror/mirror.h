@@ -86,6 +86,7 @@ struct mirror {
     json_t *closed;        /* {id: true}: the first closing pass has changed these; NULL after it */
     bool ended;            /* after --promote no copy follows the source any more */
     json_t *promoted;      /* the ids that --promote has promoted, or NULL */
+    bool promoted_in_part; /* it has failed before the way back had ended */
     bool no_source;        /* --from names no cloud, or this cluster */
     bool declined;         /* the operator has not confirmed the run */
     bool new_generation;   /* the source has had copies in another one */
@@ -158,7 +159,8 @@ int mirror_read_their_base(struct worker *w, const char *id, json_t **out, struc
 #define MIRROR_GONE "os_glance_gone"
 
 /* promotion.c: promotes the copies with these @marks, and returns {promoted, deactivated,
- * without_data, data_lost, unavailable, deleted_at_source} with their ids, also after a failure. */
+ * without_data, data_lost, unavailable, deleted_at_source} with their ids, also after a failure.
+ * It tells the outcome of each, and goes on after one has failed. */
 int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, struct err *err);
 /* Appends the marks of all copies from @cluster (NULL: from any) to @marks. While a way back
  * lasts, those whose originals it has left to the source go to @staying instead. */

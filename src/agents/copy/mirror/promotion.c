@@ -12,7 +12,10 @@
 #include "tessera/model/image_status.h"
 #include "tessera/sys/clock.h"
 
-enum { SECOND_MS = 1000 };
+enum {
+    SECOND_MS = 1000,
+    SILENCES_MAX = 2, /* in a row; each further image would only wait as long again */
+};
 
 static int read_history(struct site_link *here, json_t **out, struct err *err)
 {
@@ -124,6 +127,16 @@ static void note_data(struct site_link *here, const json_t *faults, const json_t
     }
 }
 
+/* @err has the cause. */
+static void tell_failure(const json_t *mark, bool unknown, const struct err *err)
+{
+    char name[256];
+    observer_problem(unknown ? "it is unknown whether image \"%s\" (%s) was promoted: %s"
+                             : "image \"%s\" (%s) was not promoted: %s",
+                     quote_log(json_str_or(mark, "name", ""), name, sizeof(name)),
+                     json_str_or(mark, "id", ""), err->msg);
+}
+
 static int promote_one(struct site_link *here, const json_t *faults, const json_t *mark,
                        json_t *result, struct err *err)
 {
@@ -132,16 +145,12 @@ static int promote_one(struct site_link *here, const json_t *faults, const json_
     char path[128];
     (void)snprintf(path, sizeof(path), "/v1/mirror/images/%.64s", id);
     char name[256];
-    struct err why = {0};
-    int status = site_call(here, "DELETE", path, NULL, NULL, &why);
+    int status = site_call(here, "DELETE", path, NULL, NULL, err);
     (void)quote_log(json_str_or(mark, "name", ""), name, sizeof(name));
     if (status < 0 || status >= 300) {
         /* A call is repeated, so even a refused connection may have followed a lost reply. */
-        bool unknown = status < 0 || status >= 500;
-        return err_set(err, why.code,
-                       unknown ? "it is unknown whether image \"%.80s\" (%s) was promoted: %s"
-                               : "image \"%.80s\" (%s) was not promoted: %s",
-                       name, id, why.msg);
+        tell_failure(mark, status < 0 || status >= 500, err);
+        return err->code;
     }
     observer_tell(NOTICE_DONE, "Image \"%s\" (%s) was promoted.", name, id);
     (void)json_array_append(json_arr(result, "promoted"), listed);
@@ -158,34 +167,59 @@ static int promote_one(struct site_link *here, const json_t *faults, const json_
     return 0;
 }
 
+static bool is_silence(int code)
+{
+    return code == TSR_ECONNECT || code == TSR_ETIMEOUT || code == TSR_EUNAVAILABLE;
+}
+
+static int may_try(unsigned silences, struct err *err)
+{
+    if (interrupt_came()) {
+        return err_set(err, TSR_ECANCELED, "the command was interrupted");
+    }
+    return silences < SILENCES_MAX
+               ? 0
+               : err_set(err, TSR_EUNAVAILABLE, "not tried, because this cluster is unavailable");
+}
+
 int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, struct err *err)
 {
     json_auto_t *history = NULL, *faults = NULL, *told = json_object();
     struct err why = {0};
     uint64_t until_ms = 0;
+    unsigned silences = 0;
     *out = json_pack("{s:[],s:[],s:[],s:[],s:[],s:[]}", "promoted", "deactivated", "without_data",
                      "data_lost", "unavailable", "deleted_at_source");
     int rv = read_history(here, &history, err);
-    if (rv == 0 && lost_data_read(here, &faults, &why) != 0) {
+    if (rv != 0) {
+        return rv;
+    }
+    if (lost_data_read(here, &faults, &why) != 0) {
         warn_unchecked(&why);
     }
-    for (size_t n = 0; n < json_array_size(marks) && rv == 0; n++) {
+    for (size_t n = 0; n < json_array_size(marks); n++) {
         const json_t *mark = json_array_get(marks, n);
         const char *cluster = json_str_or(mark, "cluster", "");
-        if (!is_returning(history, mark) && !json_bool(told, cluster, false)) {
-            json_set_bool(told, cluster, true);
-            rv = begin_failover(here, cluster, &until_ms, err);
+        int code = may_try(silences, &why);
+        if (code == 0 && !is_returning(history, mark) && !json_bool(told, cluster, false)) {
+            code = begin_failover(here, cluster, &until_ms, &why);
+            json_set_bool(told, cluster, code == 0);
         }
-        if (rv == 0 && interrupt_came()) {
-            rv = err_set(err, TSR_ECANCELED, "interrupted. Run the same command again to continue");
+        if (code == 0) {
+            code = promote_one(here, faults, mark, *out, &why);
+        } else {
+            tell_failure(mark, false, &why);
         }
-        if (rv == 0) {
-            rv = promote_one(here, faults, mark, *out, err);
-        }
+        silences = is_silence(code) ? silences + 1 : 0;
+        rv = rv != 0 ? rv : code;
     }
     uint64_t now_ms = clock_now_ms();
     if (until_ms > now_ms) {
         retry_pause((int64_t)(until_ms - now_ms));
     }
-    return rv;
+    return rv == 0 ? 0
+                   : err_set(err, rv,
+                             "the promotion is incomplete, with %zu of %zu done. Run the same "
+                             "command again to continue",
+                             json_array_size(json_arr(*out, "promoted")), json_array_size(marks));
 }

@@ -191,6 +191,30 @@ void connection_note_age(struct connection *conn, const struct http_client_reply
                      text);
 }
 
+/* libcurl and proxies resolve the segments "." and "..", so the request would be about something
+ * else. Returns the length of the first such segment, or 0. */
+static size_t dot_segment(const char *path)
+{
+    while (*path == '/') {
+        size_t size = strcspn(++path, "/?");
+        if (size > 0 && size <= 2 && strspn(path, ".") == size) {
+            return size;
+        }
+        path += size;
+    }
+    return 0;
+}
+
+/* Answers as a host does for an unknown ID, so that a lookup can go on with a search by name. */
+static int refuse_dots(size_t dots, json_t **out)
+{
+    if (out != NULL) {
+        *out = json_pack("{s:{s:s++}}", "error", "message", "\"", dots == 1 ? "." : "..",
+                         "\" cannot be used as a name or an ID here");
+    }
+    return 404;
+}
+
 int connection_try_with(struct connection *conn, enum retry_policy retry, const char *method,
                         const char *path, const json_t *body, json_t **out)
 {
@@ -202,6 +226,10 @@ int connection_try_with(struct connection *conn, enum retry_policy retry, const 
     struct http_client_request request = limits(conn);
     struct http_client_reply reply = {0};
     struct err err = {0};
+    size_t dots = dot_segment(path);
+    if (dots > 0) {
+        return refuse_dots(dots, out);
+    }
     connection_site(&site, conn);
     request.method = method;
     int status = site_send_json(&link, path, &request, body, &reply, &err);

@@ -173,6 +173,26 @@ def empty_operands(results, site, commands):
     results.equal("and changes nothing", differences(before, site.state()), [])
 
 
+def dots(results, site, commands):
+    """In a URL, "." and ".." would name something else. As files they are ordinary operands, and a new project or user may be called so."""
+    before, blamed, accepted = site.state(), [], []
+    for name, verb in VERBS.items():
+        if name.split()[0] in ("backup", "restore") or name in ("project create", "user create"):
+            continue
+        operands = verb.operands.split()
+        for n, dot in ((n, dot) for n, word in enumerate(operands) for dot in (".", "..") if word not in ("disk", "disk2", "out", "space.json")):
+            words = line(name, verb, [*operands[:n], dot, *operands[n + 1:]]) + (["--yes"] if "--yes" in flags_of(commands[name]) else [])
+            done = site.run(*words)
+            blamed += [shlex.join(words)] * ("older version" in done.stderr)
+            accepted += [shlex.join(words)] * (done.returncode == 0)
+    results.equal("no verb blames the host's version for the operands . and ..", blamed, [])
+    results.equal("all refuse them", accepted, [])
+    results.equal("and change nothing", differences(before, site.state()), [])
+    for words in ("cache remove", "job cancel", "quota show"):
+        said = site.run(*words.split(), "..").stderr
+        results.check(f"`{words}` names the cause", '".." cannot be used' in said, said)
+
+
 def dry_runs(results, site, commands):
     before, understood = site.state(), []
     for name, verb in VERBS.items():
@@ -228,6 +248,7 @@ def body(cluster, results):
     commands = {command["name"]: command for command in json.loads(site.must("help", "--json"))["commands"]}
     the_table_is_whole(results, commands)
     empty_operands(results, site, commands)
+    dots(results, site, commands)
     dry_runs(results, site, commands)
     noes(results, site)
     namesakes(results, site, commands)

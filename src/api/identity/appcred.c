@@ -13,6 +13,9 @@
 #include "tessera/meta/directory.h"
 
 enum { SECRET_BYTES = 48 };
+/* A command has a limited size, and tenants must not be able to keep their project from being
+ * deleted. Further credentials stay listed, but nobody can log in with them. */
+enum { ENDED_WITH_PROJECT_MAX = 4096 };
 
 static json_t *appcred_json(struct api_req *r, const json_t *record)
 {
@@ -281,7 +284,7 @@ void ident_appcred_delete(struct api_req *r)
         r, &(struct ident_change){.command = ident_delete(DIR_APPCRED, r->args[1]), .status = 204});
 }
 
-/* --- their end with a role ------------------------------------------------------------------ */
+/* --- their end with a role or a project ----------------------------------------------------- */
 
 static unsigned roles_named(const json_t *record)
 {
@@ -307,6 +310,23 @@ int ident_appcred_end(struct meta_view *view, const char *user, const char *proj
     {
         bool there = project == NULL || strcmp(json_str_or(record, "project_id", ""), project) == 0;
         if (there && (roles == 0 || (roles_named(record) & ~roles) != 0)) {
+            (void)json_array_append_new(commands,
+                                        ident_delete(DIR_APPCRED, json_str_or(record, "id", "")));
+        }
+    }
+    return rv;
+}
+
+int ident_appcred_end_project(struct meta_view *view, const char *project, json_t *commands)
+{
+    json_auto_t *found = NULL;
+    json_t *record;
+    size_t i;
+    int rv = meta_dir_with(view, DIR_APPCRED, project, &found);
+    json_array_foreach(found, i, record)
+    {
+        if (json_array_size(commands) < ENDED_WITH_PROJECT_MAX &&
+            strcmp(json_str_or(record, "project_id", ""), project) == 0) {
             (void)json_array_append_new(commands,
                                         ident_delete(DIR_APPCRED, json_str_or(record, "id", "")));
         }

@@ -161,8 +161,9 @@ void ident_domain_update(struct api_req *r)
     put_domain(r, record, "present", 200);
 }
 
-/* False: the reply was made. */
-static bool projects_deletable(struct api_req *r, const char *domain)
+/* Checks that the domain's projects may go, and adds the commands that delete their application
+ * credentials, which users of other domains may have too. False: the reply was made. */
+static bool end_projects(struct api_req *r, const char *domain, json_t *commands)
 {
     json_auto_t *projects = NULL;
     struct meta_view *view = api_view(r);
@@ -170,6 +171,10 @@ static bool projects_deletable(struct api_req *r, const char *domain)
         return false;
     }
     int rv = meta_dir_in(view, DIR_PROJECT, domain, &projects);
+    for (size_t i = 0; rv == 0 && i < json_array_size(projects); i++) {
+        const char *id = json_str_or(json_array_get(projects, i), "id", "");
+        rv = ident_appcred_end_project(view, id, commands);
+    }
     meta_view_close(view);
     if (rv != 0) {
         api_error(r, rv, NULL);
@@ -200,11 +205,15 @@ void ident_domain_delete(struct api_req *r)
                    "Cannot delete a domain that is enabled, please disable it first.");
         return;
     }
-    if (!projects_deletable(r, r->args[0])) {
+    json_auto_t *commands = json_array();
+    if (!end_projects(r, r->args[0], commands)) {
         return;
     }
+    bool several = json_array_size(commands) > 0;
+    (void)json_array_append_new(commands, ident_delete_checked(DIR_DOMAIN, record));
     (void)snprintf(missing, sizeof(missing), "Could not find domain: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete_checked(DIR_DOMAIN, record),
+    ident_submit(r, &(struct ident_change){.command = ident_batch(json_incref(commands)),
+                                           .several = several,
                                            .status = 204,
                                            .missing = missing});
 }

@@ -252,6 +252,8 @@ void ident_appcred_delete(struct api_req *r);
  * roles than @roles; 0: all credentials. 0 or TSR_E*. */
 int ident_appcred_end(struct meta_view *view, const char *user, const char *project, unsigned roles,
                       json_t *commands);
+/* The same for the credentials of all users on a @project that is deleted. */
+int ident_appcred_end_project(struct meta_view *view, const char *project, json_t *commands);
 /* Whether the token comes from a credential that may not make or delete others. */
 bool ident_appcred_bound(struct api_req *r);
 

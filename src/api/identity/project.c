@@ -460,8 +460,22 @@ void ident_project_delete(struct api_req *r)
     if (record == NULL || !ident_deletable(r, DIR_PROJECT, record)) {
         return;
     }
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    json_auto_t *commands = json_array();
+    int rv = ident_appcred_end_project(view, json_str_or(record, "id", ""), commands);
+    meta_view_close(view);
+    if (rv != 0) {
+        api_error(r, rv, NULL);
+        return;
+    }
+    bool several = json_array_size(commands) > 0;
+    (void)json_array_append_new(commands, ident_delete_checked(DIR_PROJECT, record));
     (void)snprintf(missing, sizeof(missing), "Could not find project: %.64s.", r->args[0]);
-    ident_submit(r, &(struct ident_change){.command = ident_delete_checked(DIR_PROJECT, record),
+    ident_submit(r, &(struct ident_change){.command = ident_batch(json_incref(commands)),
+                                           .several = several,
                                            .status = 204,
                                            .missing = missing});
 }

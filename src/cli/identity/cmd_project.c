@@ -276,8 +276,8 @@ static void ask_deletion(struct change *c)
     char count[COUNT_TEXT];
     char_auto_t *project = directory_describe(&deletion->d, deletion->project);
     change_question(c, CHANGE_NEEDS_YES,
-                    "This deletes project %s with its role assignments, and ends its logins and "
-                    "application credentials.",
+                    "This deletes project %s with its role assignments and application "
+                    "credentials, and ends its logins.",
                     project);
     if (deletion->images != 0) {
         change_question(c, CHANGE_NEEDS_YES, "It leaves %s to the administrators.",

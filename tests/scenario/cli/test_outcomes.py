@@ -129,6 +129,35 @@ def roles(site, results):
     site.admin("tessera user enable bob; tessera user revoke bob --project demo --role admin")
 
 
+def credentials_of_project(site, results):
+    def log_in(identity, **more):
+        return site.client.call("POST", f"{IDENTITY}/auth/tokens", {"auth": {"identity": identity, **more}}, None, False)
+
+    def create(name, project):
+        site.root(f"tessera user grant carl --project {project}")
+        token = log_in({"methods": ["password"], "password": {"user": {"id": carl, "password": "secret"}}},
+                       scope={"project": {"id": project}}).headers["X-Subject-Token"]
+        made = site.client.call("POST", path, {"application_credential": {"name": name, "description": doomed}}, None, token).json()
+        return {key: made["application_credential"][key] for key in ("id", "secret")}
+
+    def logins():
+        return [log_in({"methods": ["application_credential"], "application_credential": one}).status == 201 for one in credentials]
+
+    def listed():
+        return sorted(one["name"] for one in site.client.call("GET", path).json()["application_credentials"])
+
+    carl, doomed, branch = site.make("user", name="carl", password="secret"), site.make("project", name="doomed"), site.make("domain", name="branch")
+    path = f"{IDENTITY}/users/{carl}/application_credentials"
+    credentials = [create("ci", doomed), create("far", site.make("project", name="far", domain_id=branch)), create("kept", site.demo)]
+    assert all(logins())
+    site.admin("tessera project delete doomed --yes")
+    results.equal("a project's credentials go with it, and no others", (listed(), logins()), (["far", "kept"], [False, True, True]))
+    site.client.call("PATCH", f"{IDENTITY}/domains/{branch}", {"domain": {"enabled": False}})
+    assert site.client.call("DELETE", f"{IDENTITY}/domains/{branch}").status == 204
+    results.equal("also if it goes with its domain", (listed(), logins()), (["kept"], [False, False, True]))
+    results.check("and their names are free again", bool(create("ci", site.demo)))
+
+
 def last_project(site, results):
     talk = questions.answer(["--socket", site.cluster.host("host1")["admin_socket"], "project", "delete", "admin", "--keep-images"], "n")
     results.check("`project delete` says that it locks the administrators out", "No other administrator" in talk.question, str(talk))
@@ -320,8 +349,8 @@ def refused_logins(site, results):
 def body(cluster, results):
     site = Site(cluster, results)
     with site.client:
-        for story in (backups, last_project, names, passwords, lookups, default_domain, roles, former_members, previews, limit, interruptions, lost_replies, links,
-                      exports, imports, uploads, definitions, refused_logins):
+        for story in (backups, last_project, names, passwords, lookups, default_domain, roles, credentials_of_project, former_members, previews, limit,
+                      interruptions, lost_replies, links, exports, imports, uploads, definitions, refused_logins):
             results.note(story.__name__)
             story(site, results)
 

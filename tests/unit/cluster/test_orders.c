@@ -178,8 +178,8 @@ static void hosts_that_are_gone_take_over_nothing(void **state)
     passes(1000);
     ask("host.drain", "{'host':'host2'}");
     check_code(answered(9000), TSR_ECONFLICT);
-    check_str(last.why, "without host host2 1 host would store images, and each image needs 2: add "
-                        "a host first");
+    check_str(last.why, "each image needs 2 replicas, but draining host host2 would leave only 1 "
+                        "host to store them: add a host first");
     ask("status", "{}"); /* nor are they shown */
     check_ok(answered(100));
     check_int(json_array_size(json_arr(last.result, "hosts")), 2);

@@ -26,8 +26,9 @@
 enum { ASK_MS = 1500 }; /* a refused connection is tried again within a second */
 
 static const char *const names[] = {
-    [CONSENT_GIVEN] = "given", [CONSENT_OLDER_RELEASE] = "older_release",
-    [CONSENT_OPEN] = "open",   [CONSENT_LATER_CHANGES] = "later_changes",
+    [CONSENT_GIVEN] = "given",
+    [CONSENT_OPEN] = "open",
+    [CONSENT_LATER_CHANGES] = "later_changes",
     [CONSENT_COPY] = "copy",
 };
 
@@ -108,9 +109,8 @@ static enum consent take_answer(struct consent_round *round, const struct consen
     if (status == 0) {
         return parse_answer(head);
     }
-    if (status == TSR_EFORBIDDEN ||
-        status == TSR_ENOENT) { /* it expects a statement, or lacks the method */
-        return CONSENT_OLDER_RELEASE;
+    if (status == TSR_EFORBIDDEN || status == TSR_ENOENT) { /* a host that refuses still runs */
+        return CONSENT_OPEN;
     }
     uint64_t heard_ms = timing_ms(TIMING_HEARD, (uint64_t)round->h->cfg->election_ms);
     return consensus_hears(round->h->consensus, asked->member, heard_ms) ? CONSENT_OPEN

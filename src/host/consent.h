@@ -8,7 +8,6 @@
 /* Of several answers, the last one in this list counts. */
 enum consent {
     CONSENT_GIVEN,
-    CONSENT_OLDER_RELEASE, /* a host cannot say, and follows only if the indexes allow it */
     CONSENT_OPEN,          /* a host runs, and has not answered */
     CONSENT_LATER_CHANGES, /* a host may have a user's change that the recovery lacks */
     CONSENT_COPY,          /* the recovered host has run in this generation since */

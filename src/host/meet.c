@@ -78,8 +78,7 @@ struct ruling {
     enum generation_relation relation;
     const struct generation *fork;
     bool follows;
-    bool by_last_change; /* a larger side follows although its log goes beyond the fork */
-    bool uncompared;     /* see BRANCH_UNCOMPARED */
+    bool uncompared; /* see BRANCH_UNCOMPARED */
     enum consent objection;
     bool chosen; /* the operator has chosen between the two sides, so neither follows the other */
     uint64_t superseded_by; /* the member that began @taken_over; or 0 */
@@ -179,8 +178,6 @@ static void explain_objection(const char *own, const char *other, const struct r
                               size_t size)
 {
     static const char *const reasons[] = {
-        [CONSENT_OLDER_RELEASE] =
-            "another host of this cluster runs an older version, which cannot follow",
         [CONSENT_OPEN] = "another host of this cluster runs, and does not say what it has",
         [CONSENT_LATER_CHANGES] =
             "another host of this cluster may have changes that the recovery lacks",
@@ -321,7 +318,6 @@ static void judge_last_change(struct local_host *h, const struct generation_stat
     }
     v->relation = fate == BRANCH_REJOINS ? GENERATION_REJOIN : GENERATION_AHEAD;
     v->uncompared = fate == BRANCH_UNCOMPARED;
-    v->by_last_change = large;
     v->superseded_by = large ? 0 : superseded_partner(h->cluster, v->fork);
     v->taken_over = v->fork;
 }
@@ -394,9 +390,7 @@ static struct ruling judge(struct local_host *h, const struct news *news,
 
 static void weigh_consent(struct ruling *v, enum consent consent)
 {
-    bool given =
-        consent == CONSENT_GIVEN || (consent == CONSENT_OLDER_RELEASE && !v->by_last_change);
-    if (v->follows && !given) {
+    if (v->follows && consent != CONSENT_GIVEN) {
         v->follows = false;
         v->objection = consent;
     }

@@ -42,6 +42,7 @@ struct sync {
     uint64_t lapsed_ms; /* since when it is not this host's turn; 0: it is */
     uint64_t next_look_ms, next_audit_ms, listed_ms, verified_ms, reported_ms;
     json_t *reported, *strays_told;
+    json_t *facts; /* of the last survey that was finished */
 };
 
 /* TSR_ENOTLEADER: it is not this host's turn. TSR_EUNAVAILABLE: the daemon does not answer. */
@@ -119,6 +120,8 @@ static int look(struct sync *s, struct err *err)
     }
     if (rv == 0) {
         ceph_workers_plan(s->workers, &s->survey);
+        json_decref(s->facts);
+        s->facts = json_incref(s->survey.facts);
     }
     return rv;
 }
@@ -232,15 +235,22 @@ static void report(struct sync *s, bool last)
     s->reported_ms = clock_now_ms();
 }
 
+/* It has no counts if the pool was never seen. */
+static void print_facts(const struct sync *s)
+{
+    json_auto_t *all = tsr_need(s->facts != NULL ? json_deep_copy(s->facts) : json_object());
+    (void)json_set_str(all, "pool", s->pool);
+    print_json(all);
+    (void)fflush(stdout);
+}
+
 /* The exit code of a single pass. An error that an entry has from earlier counts too. */
 static int conclude(struct sync *s, const struct ceph_load *o)
 {
     const json_t *facts = s->survey.facts;
     size_t failed = o->failed + (size_t)json_int(facts, "failed", 0);
     if (s->cli->json) {
-        json_auto_t *all = tsr_need(json_deep_copy(facts));
-        (void)json_set_str(all, "pool", s->pool);
-        print_json(all);
+        print_facts(s);
     } else if (!s->cli->quiet) {
         (void)printf(
             "%lld ready, %lld waiting, %lld posted, %lld failed, %lld unsuitable, %lld "
@@ -310,6 +320,9 @@ static int watch(struct sync *s)
         report(s, false);
         await_news(s, &o);
     }
+    if (s->cli->json) {
+        print_facts(s);
+    }
     return CLI_OK;
 }
 
@@ -327,6 +340,9 @@ static int pass(struct sync *s)
     uint64_t busy_ms = clock_now_ms();
     while (!interrupt_came()) {
         struct ceph_load o = advance(s);
+        if (interrupt_came()) {
+            break;
+        }
         if (s->taking_over && clock_now_ms() - busy_ms < s->rbd.timeout_ms) {
             await_news(s, &o);
             continue;
@@ -344,6 +360,9 @@ static int pass(struct sync *s)
         }
         report(s, false);
         await_news(s, &o);
+    }
+    if (s->cli->json) {
+        print_facts(s);
     }
     (void)fputs("tessera: interrupted, so the pool may lack copies. The next run continues\n",
                 stderr);
@@ -371,6 +390,7 @@ int cmd_ceph_sync(struct cli *cli)
         ceph_workers_free(s.workers);
     }
     ceph_survey_free(&s.survey);
+    json_decref(s.facts);
     json_decref(s.reported);
     json_decref(s.strays_told);
     return rv;

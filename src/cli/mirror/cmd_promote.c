@@ -164,20 +164,21 @@ static int read_named(struct cli *cli, json_t *marks)
     if (rv != CLI_OK) {
         return rv;
     }
+    int first = CLI_OK;
     for (int n = 0; n < cli->argc; n++) {
         json_auto_t *found = find_marks(all, cli->argv[n]);
         const json_t *mark = json_array_get(found, 0);
         if (json_array_size(found) != 1) {
             int refused = refuse_word(cli->argv[n], found);
-            rv = rv == CLI_OK ? refused : rv;
+            first = first == CLI_OK ? refused : first;
         } else if (!has_mark(marks, json_str_or(mark, "id", ""))) {
             collect(marks, mark);
         }
     }
-    if (rv != CLI_OK && cli->argc > 1) {
+    if (first != CLI_OK && cli->argc > 1) {
         (void)fputs("tessera: nothing was promoted\n", stderr);
     }
-    return rv;
+    return first;
 }
 
 static void warn_of_each(const json_t *ids, const char *text)

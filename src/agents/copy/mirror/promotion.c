@@ -188,6 +188,7 @@ int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, st
     struct err why = {0};
     uint64_t until_ms = 0;
     unsigned silences = 0;
+    int first = 0;
     *out = json_pack("{s:[],s:[],s:[],s:[],s:[],s:[]}", "promoted", "deactivated", "without_data",
                      "data_lost", "unavailable", "deleted_at_source");
     int rv = read_history(here, &history, err);
@@ -211,15 +212,16 @@ int mirror_promote(struct site_link *here, const json_t *marks, json_t **out, st
             tell_failure(mark, false, &why);
         }
         silences = is_silence(code) ? silences + 1 : 0;
-        rv = rv != 0 ? rv : code;
+        first = first != 0 ? first : code;
     }
     uint64_t now_ms = clock_now_ms();
     if (until_ms > now_ms) {
         retry_pause((int64_t)(until_ms - now_ms));
     }
-    return rv == 0 ? 0
-                   : err_set(err, rv,
-                             "the promotion is incomplete, with %zu of %zu done. Run the same "
-                             "command again to continue",
-                             json_array_size(json_arr(*out, "promoted")), json_array_size(marks));
+    return first == 0
+               ? 0
+               : err_set(err, first,
+                         "the promotion is incomplete, with %zu of %zu done. Run the same "
+                         "command again to continue",
+                         json_array_size(json_arr(*out, "promoted")), json_array_size(marks));
 }

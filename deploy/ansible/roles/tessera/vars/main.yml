@@ -56,13 +56,9 @@ tessera_in_none: "not part of a cluster yet|tessera: (command )?not found"
 tessera_member: "{{ tessera_answer.rc == 0 }}"
 tessera_hosts: "{{ (tessera_answer.stdout | from_json).hosts }}"
 tessera_name: "{{ (tessera_answer.stdout | from_json).answered_by }}"
-tessera_voters: "{{ tessera_hosts | selectattr('raft_role', 'equalto', 'voter') | list | length }}"
 
-# From restart.yml. Two voters of an old release can never do without one of them, and neither can a single host.
-# There, changes wait while a host starts anew; images are served.
-tessera_verdict: "{{ tessera_ok.stdout | from_json }}"
-tessera_may_stop: "{{ tessera_ok.rc == 0 or (tessera_ok.rc == 1 and tessera_voters | int < 3 and
-  (tessera_verdict.images_unavailable == 0 or tessera_hosts | length == 1) and tessera_verdict.not_counted_on | default([]) | length == 0) }}"
+# From restart.yml. A cluster can never do without its only host.
+tessera_may_stop: "{{ tessera_ok.rc == 0 or (tessera_ok.rc == 1 and tessera_hosts | length == 1) }}"
 
 # From survey.yml. The first two lists have the same order.
 tessera_members: "{{ tessera_survey.results | selectattr('rc', 'equalto', 0) | map(attribute='item') | list }}"

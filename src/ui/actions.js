@@ -77,6 +77,9 @@ function visibilityQuestion(images) {
   return { title: `Who may use ${what(images)}?`, fields, yes: 'Change', listsOne: true };
 }
 
+/** Versions share their name, and some their minute. */
+export const versionOf = (image) => `${dayAndHour(image.created_at)}, …${image.id.slice(-8)}`;
+
 const hasListedRival = ({ id }) => now.opened.id === id && now.opened.versions.some((v) => v.id !== id && !v.os_hidden);
 
 const ifOldHost = (error) =>
@@ -217,13 +220,15 @@ export const ACTIONS = {
     question: ([image]) => ({
       title: `Make this the current ${nameOf(image)}?`,
       text:
-        `The image of ${dayAndHour(image.created_at)} is listed, ` +
-        'and its project’s other images of that name are hidden. ' +
+        `The version of ${versionOf(image)} will be listed, ` +
+        'and its project’s other images of that name will be hidden. ' +
         'They keep their IDs, and their members get this one.',
       yes: 'Make current',
     }),
-    call: (image, values, signal) =>
-      posting((id) => `/v1/images/${id}/replace`)(image, values, signal).catch(ifOldHost),
+    call: async (image, values, signal) => {
+      await checkUnchanged(image); // under another name or owner, it would hide other images
+      await call('POST', `/v1/images/${image.id}/replace`, { signal }).catch(ifOldHost);
+    },
     alsoChanges: () => now.opened.versions.map(({ id }) => id),
   },
   // The host checks the data before it accepts the format.

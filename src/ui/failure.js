@@ -92,7 +92,8 @@ export function loginFailure(error, way) {
   }
   const namesCause = error.body?.error?.message && !error.message.includes('requires authentication');
   if (error.status === 401 && namesCause && way !== 'token') {
-    return error;
+    const help = 'Change it in your cloud’s dashboard, or ask an administrator for a new one.';
+    return error.message.includes('password is expired') ? reworded(error, error.message, help) : error;
   }
   return error.status === 401 || (error.status === 404 && way !== 'password') ? reworded(error, WRONG[way]) : error;
 }

@@ -4,7 +4,7 @@
 const RESERVED = new Set(
   `id name status visibility protected os_hidden checksum os_hash_algo os_hash_value owner size virtual_size
   container_format disk_format created_at updated_at tags min_disk min_ram self file schema stores locations direct_url
-  tessera_disks tessera_import_notes`.split(/\s+/),
+  location deleted deleted_at tessera_disks tessera_import_notes`.split(/\s+/),
 );
 
 export const isReserved = (name) => RESERVED.has(name) || name.startsWith('os_glance');

@@ -383,7 +383,7 @@ const pointer = ([list, n]) => html`<button class="btn pri" @click=${() => navig
 
 const nothingFound = () => html`<section class="card none">
   <h2>No image matches</h2>
-  <p>${[filter.q && `“${filter.q}”`, filter.kind && kinds[filter.kind], visibilities[filter.visibility], states[filter.status]?.[0], filter.owner && projectName(filter.owner), filter.age && `${ages[filter.age]} old`].filter(Boolean).join(', ')}: none of ${count(now.list.length, 'image')}.</p>
+  <p>${[filter.q && `“${filter.q}”`, filter.kind && kinds[filter.kind], visibilities[filter.visibility], states[filter.status]?.[0], filter.owner && projectName(filter.owner), ages[filter.age] && `${ages[filter.age]} old`].filter(Boolean).join(', ')}: none of ${count(now.list.length, 'image')}.</p>
   <div class="do"><button class="btn" @click=${clear}>Clear filters</button>
     ${filter.q.trim() ? foundElsewhere().map(pointer) : nothing}</div>
 </section>`;

@@ -261,7 +261,7 @@ export async function readAbout(image) {
 async function readVersions({ name, owner }) {
   const query = `visibility=all&name=eq:${encodeURIComponent(name)}&owner=${encodeURIComponent(owner)}`;
   const lists = name && owner ? await each([false, true], (hidden) => readImages(`${query}&os_hidden=${hidden}`)) : [];
-  return lists.flatMap(({ items }) => items).sort((a, b) => Date.parse(b.created_at) - Date.parse(a.created_at));
+  return lists.flatMap(({ items }) => items).sort((a, b) => (a.created_at + a.id < b.created_at + b.id ? 1 : -1));
 }
 
 async function readOpened() {

@@ -64,6 +64,7 @@ test('each() keeps the order, optional() has a fallback, and inParts() loses not
 test('every field that the hosts know is reserved, for reading and writing', () => {
     const fields = [...source('model/image_fields.c').matchAll(/\{NAME\("(\w+)"\)/g)].map(([, name]) => name);
     assert.ok(fields.length > 20);
+    fields.push(...[...source('image/fields.c').matchAll(/"(\w+)", \.class = FIELD_RESERVED/g)].map(([, name]) => name));
     assert.deepEqual(
         fields.filter((name) => !isReserved(name)),
         [],
@@ -107,10 +108,9 @@ test('only a reply that names the lack of a leader is blamed on the quorum', () 
 test('a refused login shows the cause that Keystone names', async () => {
     const said = (body, way = 'password') => loginFailure(refusal(401, body), way).message;
     assert.match(said({ error: { message: 'The request you have made requires authentication.' } }), /is wrong/);
-    assert.match(
-        said({ error: { message: 'The password is expired and needs to be changed for user: 1.' } }),
-        /expired/,
-    );
+    const expired = { error: { message: 'The password is expired and needs to be changed for user: 1.' } };
+    assert.match(said(expired), /expired/);
+    assert.match(loginFailure(refusal(401, expired), 'password').help, /Change it/);
     assert.match(
         said({ receipt: {}, required_auth_methods: [['password', 'totp']] }),
         /second factor \(password and totp/,

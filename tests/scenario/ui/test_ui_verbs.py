@@ -82,6 +82,17 @@ def change(me, partner):
 def versions(me, _):
     old = me.team.add("golden", b"old", os_hidden=True)
     new = opened(me, "golden")
+    bystander = me.team.add("production", b"data")
+    me.click("Make current:", "aside")
+    me.check("the question tells the versions apart", me.page.wait(f"document.querySelector('dialog').innerText.includes('{old[-8:]}')"))
+    me.team.set(old, name="production")
+    me.click("Make current", "dialog footer")
+    me.sees("Its name has changed")
+    me.results.equal("a version that was renamed meanwhile hides nothing", me.team.record(bystander)["os_hidden"], False)
+    me.answer("Cancel")
+    me.team.set(old, name="golden")
+    me.app("app.refresh()")
+    me.sees("Hidden, Wrong format")
     me.click("Make current:", "aside")
     me.answer("Make current")
     me.results.equal("the other version is listed in its place", [me.team.record(image)["os_hidden"] for image in (old, new)], [False, True])
@@ -181,13 +192,22 @@ def data(me, _):
     me.results.equal("the number of replicas", me.team.call("GET", f"/v1/images/{image}/replicas")["replicas_wanted"], 1)
 
 
+def lost_role(me, _):
+    me.team.role("PUT", "member")
+    me.page.js("location.hash = '#/settings'")
+    me.team.role("DELETE", "admin")
+    me.sees("You no longer have the role admin", 60)
+    me.check("the page leaves Settings, and blames no host", me.page.wait("location.hash === '#/images' && document.querySelector('.pill').innerText === 'Healthy'", 60))
+    me.page.complaints = [text for text in me.page.complaints if "status of 403" not in text]
+
+
 def run(cluster, results):
     verbs = set(re.findall(r"^  image ([a-z-]+)", subprocess.check_output([os.path.join(lib.BIN, "tessera"), "image", "--help"], text=True), re.MULTILINE))
     results.equal("each verb has an action, or a reason why not", sorted(verbs), sorted([*ACTIONS, *WITHOUT_ACTION]))
     cluster.run_tessera("host1", "config", "set", "delete_delay", "7d").check_returncode()
     with browser.Browser() as b:
         me, partner = User(b, Team(cluster, "ops", "admin"), results).enter(), Team(cluster, "partner")
-        for function in (*dict.fromkeys(ACTIONS.values()), versions):
+        for function in (*dict.fromkeys(ACTIONS.values()), versions, lost_role):
             results.note(function.__name__)
             function(me, partner)
         me.close()

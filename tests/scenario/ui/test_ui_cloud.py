@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import sqlite3
 import subprocess
 import sys
 import tempfile
@@ -147,6 +148,16 @@ def names_of_projects(cloud, site, results):
         results.equal("a name with its domain has", owner_of(host, image), cloud.acme_web)
 
 
+def expired_password(cloud, site, results):
+    host, = cloud.hosts(site, 1)
+    user = cloud.keystone.user("late", PASSWORD)
+    with contextlib.closing(sqlite3.connect(os.path.join(cloud.keystone.dir, "keystone.db"))) as database, database:
+        database.execute("UPDATE password SET expires_at_int = 1 WHERE local_user_id = (SELECT id FROM local_user WHERE user_id = ?)", (user,))
+    with cloud.person(results, host, "late") as me:
+        sees(me, "The password is expired")
+        sees(me, "Change it in your cloud’s dashboard")
+
+
 def check_outage(me, how):
     """The cause is Keystone, on the list and on Health."""
     for place in ("images", "health"):
@@ -250,8 +261,8 @@ def maintenance_and_retirement(cloud, site, results):
         me.check("the removal works", lib.wait_until(lambda: set(stays.hosts()) == {stays.name, third.name}, PATIENCE_S, 0.2), str(list(stays.hosts())))
 
 
-STORIES = (pasted_lines, names_of_projects, history_of_a_crash, maintenance_and_retirement, another_project_without_the_own_host,
-           keystone_fails_and_then_the_own_host)
+STORIES = (pasted_lines, names_of_projects, expired_password, history_of_a_crash, maintenance_and_retirement,
+           another_project_without_the_own_host, keystone_fails_and_then_the_own_host)
 
 
 def main():

@@ -64,7 +64,8 @@ test('each() keeps the order, optional() has a fallback, and inParts() loses not
 test('every field that the hosts know is reserved, for reading and writing', () => {
     const fields = [...source('model/image_fields.c').matchAll(/\{NAME\("(\w+)"\)/g)].map(([, name]) => name);
     assert.ok(fields.length > 20);
-    fields.push(...[...source('image/fields.c').matchAll(/"(\w+)", \.class = FIELD_RESERVED/g)].map(([, name]) => name));
+    const others = source('image/fields.c').matchAll(/"(\w+)", \.class = FIELD_RESERVED/g);
+    fields.push(...[...others].map(([, name]) => name));
     assert.deepEqual(
         fields.filter((name) => !isReserved(name)),
         [],

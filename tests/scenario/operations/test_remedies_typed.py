@@ -104,7 +104,7 @@ def ways_to_restore(site, results):
     host.must("restore", backup, "--drill")
     remedy.mend(site, results, "DRILL", "host1")
     host.must("restore", backup, "--drill")
-    remedy.follow_page(site, results, "or the next drill is refused", "host1")
+    remedy.follow_page(site, results, "Until then, it refuses a drill with a newer backup", "host1")
     host.must("restore", backup)
     results.check("the drill is over", "DRILL" not in host.warnings() and host.serves(image))
 

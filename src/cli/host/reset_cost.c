@@ -10,6 +10,8 @@
 static const char only_voter[] =
     "This host is the only voter of its cluster, so the reset ends the cluster: " ONLY_A_BACKUP
     " Make one first with `tessera backup create FILE`.";
+static const char only_voter_of_drill[] =
+    "This host is the only voter of a drill, so the reset ends the drill.";
 static const char superseded[] = "Another host has taken over, and goes on serving. The changes "
                                  "that only this host has are lost, "
                                  "unless you have copied them (docs/restore.md).";
@@ -60,7 +62,8 @@ struct reset_cost reset_cost_of(const json_t *status, const json_t *known, bool 
         others_up += voter && !me && is(item, "state", "up");
     }
     if (votes && voters == 1) {
-        return (struct reset_cost){true, only_voter};
+        bool drill = json_bool(json_obj(status, "generation"), "drill", false);
+        return (struct reset_cost){true, drill ? only_voter_of_drill : only_voter};
     }
     if (!json_bool(status, "ready", false)) {
         bool lonely = known != NULL && json_array_size(json_arr(known, "hosts")) == 0;

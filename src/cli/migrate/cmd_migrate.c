@@ -16,11 +16,14 @@
 #include "cli/migrate/report.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
 
 enum { JOBS = 4, JOBS_MAX = 32 };
+
+static const char not_tried[] = "not tried, because the run ended early";
 
 struct options {
     const char *from;
@@ -32,6 +35,7 @@ struct run {
     const struct options *o;
     struct migration m;
     struct closing closing;
+    bool *tried; /* for each item, while the images are copied */
 };
 
 /* --- the two sides -------------------------------------------------------------------------- */
@@ -55,6 +59,7 @@ static int open_tessera(struct cli *cli, struct migration *m, struct err *err)
 {
     json_auto_t *status = NULL;
     connection_site(&m->target, &cli->conn);
+    m->source.site.interruptible = m->target.interruptible = true;
     site_link_auto_t link = site_link_new(&m->target);
     int got = site_call(&link, "GET", "/v1/status", NULL, &status, err);
     if (got == 300 || got == 404 || (got == 200 && json_arr(status, "hosts") == NULL)) {
@@ -113,10 +118,11 @@ static void remove_deleted(const struct change *c, struct migration *m)
     {
         struct err err = {0};
         const char *id = json_str_or(image, "id", "");
-        if (!change_has(c, id)) {
+        if (!change_has(c, id) || interrupt_came()) {
             (void)json_array_append(left, image);
         } else if (migration_remove(&w, id, &err) != 0) {
-            bool lost = err.code == TSR_EEOF || err.code == TSR_EIO || err.code == TSR_ETIMEOUT;
+            bool lost = err.code == TSR_EEOF || err.code == TSR_EIO || err.code == TSR_ETIMEOUT ||
+                        err.code == TSR_ECANCELED;
             (void)fprintf(stderr, "tessera: %s %s deleted: %s\n", id,
                           lost ? "may or may not have been" : "was not", err.msg);
             (void)json_array_append(left, image);
@@ -144,7 +150,8 @@ static int compare_item(struct worker *w, struct item *i, struct err *err)
     }
 }
 
-static void compare_metadefs(struct migration *m)
+/* Gives a reason to the definitions that are still to be copied. */
+static void leave_out_metadefs(struct migration *m, const char *if_new, const char *if_changed)
 {
     json_t *d;
     size_t i;
@@ -152,8 +159,7 @@ static void compare_metadefs(struct migration *m)
     {
         int64_t step = json_int(d, "step", STEP_SAME);
         if (json_str(d, "why") == NULL && (step == STEP_NEW || step == STEP_CHANGED)) {
-            (void)json_set_str(d, "why",
-                               step == STEP_NEW ? "Tessera does not have them" : "they differ");
+            (void)json_set_str(d, "why", step == STEP_NEW ? if_new : if_changed);
         }
     }
 }
@@ -162,7 +168,7 @@ static int check(const struct cli *cli, struct migration *m)
 {
     struct err err = {0};
     migration_each(m, compare_item, false);
-    compare_metadefs(m);
+    leave_out_metadefs(m, "Tessera does not have them", "they differ");
     if (lost_data_mark_items(m, &err) != 0) {
         return migration_say(&err);
     }
@@ -176,26 +182,58 @@ static int compare_size(const void *a, const void *b)
     return x->size < y->size ? 1 : x->size > y->size ? -1 : 0;
 }
 
-static int move(const struct change *c, struct migration *m, const struct options *o,
-                struct closing *closing)
+static int copy_item(struct worker *w, struct item *i, struct err *err)
+{
+    struct run *r = container_of(w->m, struct run, m);
+    if (interrupt_came()) {
+        return 0;
+    }
+    r->tried[i - r->m.items] = true;
+    int rv = migration_copy(w, i, err);
+    return rv != 0 && interrupt_came()
+               ? err_set(err, TSR_ECANCELED, "the command was interrupted, so it may be unfinished")
+               : rv;
+}
+
+/* The report counts all that has no reason as done. @tried is NULL if the survey has not ended. */
+static void leave_out_untried(struct migration *m, const bool *tried)
+{
+    for (size_t n = 0; n < m->count; n++) {
+        struct item *i = &m->items[n];
+        bool needless = i->step == STEP_KEPT || (i->step == STEP_SAME && !i->shared);
+        if (i->why == NULL && (tried == NULL || !(tried[n] || needless))) {
+            i->why = tsr_need(strdup(not_tried));
+        }
+    }
+    leave_out_metadefs(m, not_tried, not_tried);
+}
+
+static int move(const struct change *c, struct run *r)
 {
     const struct cli *cli = c->cli;
+    const struct options *o = r->o;
+    struct migration *m = &r->m;
     struct err err = {0};
-    interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
     /* The largest first, so that none of them is left alone at the end. */
     qsort(m->items, m->count, sizeof(*m->items), compare_size);
-    migration_each(m, migration_copy, true);
-    if (atomic_load(&m->stopped)) {
-        (void)fprintf(stderr, "tessera: %s. Run the same command again to continue\n",
-                      m->stopped_by.msg);
+    r->tried = tsr_need(calloc(m->count + 1, sizeof(*r->tried)));
+    migration_each(m, copy_item, true);
+    if (atomic_load(&m->stopped) || interrupt_came()) {
+        if (!interrupt_came()) {
+            (void)fprintf(stderr, "tessera: %s. Run the same command again to continue\n",
+                          m->stopped_by.msg);
+        }
+        leave_out_untried(m, r->tried);
         report_end(cli, m, false);
         return CLI_UNAVAILABLE;
     }
     /* An image may have been closed at the source while it waited for its turn or for its data. */
-    closing_stop(closing);
-    int rv = atomic_load(&m->sent) > 0 ? closing_pass(closing, &err) : 0;
+    closing_stop(&r->closing);
+    int rv = atomic_load(&m->sent) > 0 ? closing_pass(&r->closing, &err) : 0;
     if (rv == 0) {
         rv = migration_metadefs(m, false, &err);
+    } else {
+        leave_out_metadefs(m, not_tried, not_tried);
     }
     if (rv == 0) {
         rv = lost_data_mark_items(m, &err);
@@ -225,6 +263,9 @@ static int survey(const struct cli *cli, struct migration *m, const struct optio
     struct site_link link = site_link_new(&m->target);
     int64_t room = migration_room(m, &link), bytes = report_bytes_to_copy(m);
     site_link_free(&link);
+    if (interrupt_came()) {
+        return CLI_FAILED; /* the plan would blame the images */
+    }
     if (o->plan || (shows && !cli->quiet && !cli->json)) {
         report_plan(cli, m, o->plan ? measure(m) : 0, room);
     }
@@ -257,7 +298,7 @@ static void begin_again(struct migration *m)
 
 /* Closes access and compares both sides. Its things are the images that --delete takes. If a person
  * may still say no, it stores no pairs of projects, so the survey is repeated afterwards. */
-static int select_deleted(struct change *c)
+static int compare_sides(struct change *c)
 {
     struct run *r = c->arg;
     struct migration *m = &r->m;
@@ -285,6 +326,25 @@ static int select_deleted(struct change *c)
         const char *id = json_str_or(image, "id", "");
         change_add(c, id, image, json_incref(image), "image %s", id);
     }
+    return code;
+}
+
+/* A signal ends the command at once while the question is open, and in runs that only look. */
+static int select_deleted(struct change *c)
+{
+    struct run *r = c->arg;
+    if (r->o->plan || r->o->check) {
+        return compare_sides(c);
+    }
+    interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
+    interrupt_hold();
+    int code = compare_sides(c);
+    if (interrupt_came() && c->cli->json) {
+        leave_out_untried(&r->m, NULL);
+        report_end(c->cli, &r->m, false);
+    }
+    (void)fflush(stdout);
+    interrupt_release();
     return code;
 }
 
@@ -317,8 +377,13 @@ static int run(struct cli *cli, struct run *r)
         (void)fputs("Nothing was copied or deleted. Only access that Glance has closed was closed "
                     "here too.\n",
                     stderr);
+    } else if (code == CLI_OK && r->o->check) {
+        code = check(cli, &r->m);
     } else if (code == CLI_OK && !r->o->plan) {
-        code = r->o->check ? check(cli, &r->m) : move(&c, &r->m, r->o, &r->closing);
+        interrupt_hold();
+        code = move(&c, r);
+        (void)fflush(stdout);
+        interrupt_release();
     }
     closing_stop(&r->closing);
     report_late(&r->m);
@@ -365,6 +430,7 @@ int cmd_migrate_glance(struct cli *cli)
     r.m.jobs = (unsigned)o.jobs;
     migration_init(&r.m);
     int rv = connect_and_run(cli, &r, &pins);
+    free(r.tried);
     migration_free(&r.m);
     return rv;
 }

@@ -4,6 +4,7 @@ import json
 import os
 import signal
 import socket
+import subprocess
 
 import lib
 from lib import mirrors, questions, remedy
@@ -92,6 +93,52 @@ def migration(results, glance, target, there, here):
     results.check("`project unpair` tells what has moved before a failure", done.returncode != 0 and len(json.loads(done.stdout or "{}").get("images", [])) == 1, str(done))
 
 
+def interrupted(target, config, number, request, *words):
+    """Runs a migration that gets a signal while its first such request has no answer. Returns the exit code and both outputs."""
+    def strike():
+        run.send_signal(number)
+        run.wait(60)
+
+    gate = WatchedHost(target, request, strike)
+    with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", gate.path, "migrate", "glance", "--from", "source", "--jobs", "1", "--delete", "--yes", *words],
+                          env={"PATH": os.environ["PATH"], "HOME": target.dir, "OS_CLIENT_CONFIG_FILE": config},
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as run:
+        output, said = run.communicate(timeout=60)
+    os.unlink(gate.path)
+    return run.returncode, output, said
+
+
+def signals(results, glance, target, there, here):
+    config = administrator_of(glance)
+    words = "migrate glance --from source --delete --yes"
+    gone = mirrors.upload(there, "gone", b"data")
+    assert answer(target, words, "n", config=config).code == 0
+    there.delete(gone)
+    large, small = mirrors.upload(there, "large", os.urandom(4 << 20)), mirrors.upload(there, "small", b"data")
+
+    code, output, said = interrupted(target, config, signal.SIGTERM, f"GET /v2/images/{gone}".encode(), "--json")
+    why = {image["id"]: image["why"] for image in json.loads(output)["images"]}
+    results.check("after a signal in the survey, the JSON calls nothing done", code == -signal.SIGTERM and large in why and all(why.values()), said)
+    for number in (signal.SIGINT, signal.SIGTERM):
+        code, output, said = interrupted(target, config, number, f"PUT /v2/images/{large}/file".encode(), "--json")
+        why = {image["id"]: image["why"] or "" for image in json.loads(output)["images"]}
+        results.equal(f"after {number.name} in a copy, the JSON names the unfinished and the untried image, and the signal ends the command",
+                      (code, "unfinished" in why[large], "not tried" in why[small], "interrupted" in said), (-number, True, True, True))
+    code, output, said = interrupted(target, config, signal.SIGINT, f"PUT /v2/images/{small}/file".encode())
+    results.check("the summary counts only what was copied", code == -signal.SIGINT and "1 image copied" in output and f"{small} (small): " in output, output + said)
+    results.equal("an interrupted run deletes nothing afterwards", here.show(gone).status, 200)
+    talk = answer(target, words, "n", config=config)
+    results.equal("the next run finishes", (talk.code, [here.show(image).json()["status"] for image in (large, small)], here.show(gone).status), (0, ["active"] * 2, 404))
+
+
+def end_of_drill(results, cluster):
+    backup = os.path.join(cluster.dir, "backup")
+    for words in (("backup", "create", backup), ("host", "reset", "--yes"), ("restore", backup, "--drill")):
+        remedy.on(cluster, "host1", *words)
+    done = remedy.tessera("host", "reset", socket=cluster.host("host1")["admin_socket"])
+    results.check("the reset of a drill needs a yes, and advises no backup", done.returncode == 3 and "ends the drill" in done.stderr and "backup" not in done.stderr.replace(cluster.dir, ""), str(done))
+
+
 def promotion(results, east, west, there, here):
     def copies():
         return {mark["id"] for mark in west.tessera("host1", "mirror", "list")["images"]}
@@ -167,6 +214,9 @@ def outcomes(results, east, west, there, here):
 def body(source, results):
     with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
         migration(results, source, target, there, here)
+    with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
+        signals(results, source, target, there, here)
+        end_of_drill(results, target)
     with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
         promotion(results, source, target, there, here)
         outcomes(results, source, target, there, here)

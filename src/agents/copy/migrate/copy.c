@@ -74,7 +74,7 @@ static int bring_data(struct worker *w, const json_t *image, bool created, struc
         if (rv == 0) {
             rv = data_copy(&w->source, &w->target, image, &w->m->sent, &again, err);
         }
-    } while (rv != 0 && again && retry_again(&retry, rv));
+    } while (rv != 0 && again && !interrupt_came() && retry_again(&retry, rv));
     return rv;
 }
 

@@ -10,6 +10,7 @@
 
 #include "tessera/base/assert.h"
 #include "tessera/model/old_text.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/retry.h"
 #include "tessera/client/sources.h"
 #include "tessera/sys/clock.h"
@@ -236,13 +237,18 @@ static bool is_silent(void *arg)
            (f->body.ranges || f->resumed);
 }
 
+static bool leaves_connection(void *arg)
+{
+    return interrupt_came() || is_silent(arg);
+}
+
 /* Asks for the data that is missing. Returns as data_get. */
 static int get_rest(struct flow *f)
 {
     const char *headers[HTTP_RESUME_HEADERS];
     struct http_client_request request = {.head = take_head,
                                           .write_body = take_piece,
-                                          .stop = is_silent,
+                                          .stop = leaves_connection,
                                           .arg = f,
                                           .headers = headers,
                                           .header_count = http_resume_ask(&f->body, headers),
@@ -252,7 +258,7 @@ static int get_rest(struct flow *f)
     int status = f->size == 0 ? get_from(f->from, 0, f->id, &request, &f->err)
                               : data_get(f->from, f->id, &request, &f->err);
     http_resume_end(&f->body, status < 0 ? status : 0);
-    return status == TSR_ECANCELED && f->refused == 0
+    return status == TSR_ECANCELED && f->refused == 0 && !interrupt_came()
                ? err_set(&f->err, TSR_ETIMEOUT, "Glance has stopped sending its data")
                : status;
 }
@@ -261,7 +267,7 @@ static int get_rest(struct flow *f)
 static bool continues(struct flow *f, int status)
 {
     bool may_pass = status < 0 || (status >= 500 && !retry_is_busy(status));
-    if (!can_resume(f) || (!may_pass && status != 200 && status != 206)) {
+    if (interrupt_came() || !can_resume(f) || (!may_pass && status != 200 && status != 206)) {
         return false;
     }
     /* A connection that has brought data is always followed by another, however long it hung. */

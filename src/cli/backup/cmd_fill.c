@@ -70,8 +70,11 @@ int cmd_backup_fill_from(struct cli *cli, const struct backup_dir *dir, bool qui
     struct err err = {0};
     *json_out = NULL;
     connection_site(&site, &cli->conn);
-    interrupt_say("Run the same command again to continue.");
+    site.interruptible = true;
     int rv = fill_run(&site, dir, quick, &r, &err);
+    if (rv != 0 && interrupt_came()) {
+        return CLI_FAILED;
+    }
     if (rv != 0) {
         (void)fprintf(stderr, "tessera: %s\ntessera: run the same command again to continue\n",
                       err.msg);
@@ -99,6 +102,7 @@ int cmd_backup_fill(struct cli *cli)
     int rv = cli_connect(cli);
     if (rv == CLI_OK) {
         warn_if_foreign(cli, &dir);
+        interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
         rv = cmd_backup_fill_from(cli, &dir, quick, &result);
     }
     if (result != NULL && cli->json) {

@@ -15,6 +15,7 @@
 #include "cli/host/sandbox.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/retry.h"
 #include "tessera/client/run_report.h"
 #include "tessera/client/user_file.h"
@@ -286,11 +287,18 @@ static int restore_from(const struct restore *r, const json_t *status, int fd, i
     if (answer == NULL) {
         rv = send_backup(r, fd, size, &answer);
     }
-    if (rv == CLI_OK && r->dir != NULL) {
+    bool fills = rv == CLI_OK && r->dir != NULL;
+    if (fills) { /* the cluster exists now, and the JSON says so after a signal too */
+        interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
+        interrupt_hold();
         rv = restore_data(r, answer);
     }
     if (answer != NULL && cli->json) {
         print_json(answer);
+    }
+    if (fills) {
+        (void)fflush(stdout);
+        interrupt_release();
     }
     return rv;
 }

@@ -1,4 +1,5 @@
-"""The questions of `migrate glance --delete`, `mirror promote --all` and `mirror --adopt`: what they name, and what a no and a yes cover."""
+"""The questions of `migrate glance --delete`, `mirror promote --all` and `mirror --adopt`: what they name, and what a no and a yes cover.
+Also what these commands and `restore` print after a signal."""
 import contextlib
 import json
 import os
@@ -93,14 +94,14 @@ def migration(results, glance, target, there, here):
     results.check("`project unpair` tells what has moved before a failure", done.returncode != 0 and len(json.loads(done.stdout or "{}").get("images", [])) == 1, str(done))
 
 
-def interrupted(target, config, number, request, *words):
-    """Runs a migration that gets a signal while its first such request has no answer. Returns the exit code and both outputs."""
+def interrupted(target, number, request, *words, config=""):
+    """Runs a command that gets a signal while its first such request has no answer. Returns the exit code and both outputs."""
     def strike():
         run.send_signal(number)
         run.wait(60)
 
     gate = WatchedHost(target, request, strike)
-    with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", gate.path, "migrate", "glance", "--from", "source", "--jobs", "1", "--delete", "--yes", *words],
+    with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", gate.path, *words],
                           env={"PATH": os.environ["PATH"], "HOME": target.dir, "OS_CLIENT_CONFIG_FILE": config},
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as run:
         output, said = run.communicate(timeout=60)
@@ -110,31 +111,38 @@ def interrupted(target, config, number, request, *words):
 
 def signals(results, glance, target, there, here):
     config = administrator_of(glance)
-    words = "migrate glance --from source --delete --yes"
+    words = "migrate glance --from source --jobs 1 --delete --yes"
     gone = mirrors.upload(there, "gone", b"data")
     assert answer(target, words, "n", config=config).code == 0
     there.delete(gone)
     large, small = mirrors.upload(there, "large", os.urandom(4 << 20)), mirrors.upload(there, "small", b"data")
 
-    code, output, said = interrupted(target, config, signal.SIGTERM, f"GET /v2/images/{gone}".encode(), "--json")
+    code, output, said = interrupted(target, signal.SIGTERM, f"GET /v2/images/{gone}".encode(), *words.split(), "--json", config=config)
     why = {image["id"]: image["why"] for image in json.loads(output)["images"]}
     results.check("after a signal in the survey, the JSON calls nothing done", code == -signal.SIGTERM and large in why and all(why.values()), said)
     for number in (signal.SIGINT, signal.SIGTERM):
-        code, output, said = interrupted(target, config, number, f"PUT /v2/images/{large}/file".encode(), "--json")
+        code, output, said = interrupted(target, number, f"PUT /v2/images/{large}/file".encode(), *words.split(), "--json", config=config)
         why = {image["id"]: image["why"] or "" for image in json.loads(output)["images"]}
         results.equal(f"after {number.name} in a copy, the JSON names the unfinished and the untried image, and the signal ends the command",
                       (code, "unfinished" in why[large], "not tried" in why[small], "interrupted" in said), (-number, True, True, True))
-    code, output, said = interrupted(target, config, signal.SIGINT, f"PUT /v2/images/{small}/file".encode())
+    code, output, said = interrupted(target, signal.SIGINT, f"PUT /v2/images/{small}/file".encode(), *words.split(), config=config)
     results.check("the summary counts only what was copied", code == -signal.SIGINT and "1 image copied" in output and f"{small} (small): " in output, output + said)
     results.equal("an interrupted run deletes nothing afterwards", here.show(gone).status, 200)
     talk = answer(target, words, "n", config=config)
     results.equal("the next run finishes", (talk.code, [here.show(image).json()["status"] for image in (large, small)], here.show(gone).status), (0, ["active"] * 2, 404))
 
 
-def end_of_drill(results, cluster):
+def drill(results, cluster):
     backup = os.path.join(cluster.dir, "backup")
-    for words in (("backup", "create", backup), ("host", "reset", "--yes"), ("restore", backup, "--drill")):
-        remedy.on(cluster, "host1", *words)
+    for words in (("backup", "create", backup, "--data", "--init"), ("host", "reset", "--yes")):
+        assert remedy.on(cluster, "host1", *words).returncode == 0
+    for number in (signal.SIGINT, signal.SIGTERM):
+        code, output, said = interrupted(cluster, number, b"GET /v1/deleted-images", "restore", backup, "--drill", "--json")
+        result = json.loads(output)
+        results.equal(f"after {number.name} in its fill, a restore prints its JSON without data", (code, result["drill"], result["data"], "interrupted" in said), (-number, True, None, True))
+    code, output, said = interrupted(cluster, signal.SIGTERM, b"GET /v1/deleted-images", "backup", "fill", backup, "--json")
+    results.equal("an interrupted fill vouches for no image", (code, output, "interrupted" in said), (-signal.SIGTERM, "", True))
+    results.equal("the same restore then finishes", remedy.on(cluster, "host1", "restore", backup, "--drill").returncode, 0)
     done = remedy.tessera("host", "reset", socket=cluster.host("host1")["admin_socket"])
     results.check("the reset of a drill needs a yes, and advises no backup", done.returncode == 3 and "ends the drill" in done.stderr and "backup" not in done.stderr.replace(cluster.dir, ""), str(done))
 
@@ -216,7 +224,7 @@ def body(source, results):
         migration(results, source, target, there, here)
     with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
         signals(results, source, target, there, here)
-        end_of_drill(results, target)
+        drill(results, target)
     with lib.Cluster(1) as target, lib.Client(source, "host1") as there, lib.Client(target, "host1") as here:
         promotion(results, source, target, there, here)
         outcomes(results, source, target, there, here)

@@ -432,14 +432,14 @@ static int create(struct cli *cli, struct import_source *from, json_t *body, jso
                       "import it with --new-id\n",
                       id);
         rv = CLI_REFUSED;
+    } else if (metadata_has_data(image) && !is_unfinished(image, from)) {
+        (void)fprintf(stderr,
+                      "tessera: image %s already exists with this data, and stays as it is. For a "
+                      "second image with the exported record, add --new-id\n",
+                      id);
+        rv = CLI_REFUSED;
     } else if (!is_unfinished(image, from)) {
         rv = refused(cli, status, answer);
-        if (metadata_has_data(image)) {
-            (void)fprintf(stderr,
-                          "tessera: image %s has this data already, and stays as it is. For a "
-                          "second image with the exported record, add --new-id\n",
-                          id);
-        }
         tell_deleted(cli, status, id);
     }
     *image_out = image;

@@ -105,7 +105,7 @@ def without_majority(cluster, results):
     done = remedy.on(cluster, "host2", "host", "reset", "-o", "json")
     results.equal("a second reset changes nothing", (done.returncode, json.loads(done.stdout)["folder"]), (0, None))
     cluster.start("host1")
-    results.equal("host1 is reset without a majority", remedy.on(cluster, "host1", "host", "reset").returncode, 0)
+    results.equal("host1 is reset without a majority", remedy.on(cluster, "host1", "host", "reset", "--yes").returncode, 0)
     results.equal("host2 takes a restore", remedy.on(cluster, "host2", "restore", f"{cluster.dir}/backup").returncode, 0)
     results.check("its links stay, with the old files", all((home / name).is_symlink() and glob.glob(f"{home}/{name}/before-reset-*/*")
                                                             for name in ("raft", "meta")))
@@ -169,7 +169,7 @@ def only_voter(cluster, results):
     refusal = remedy.on(cluster, "host1", "cluster", "init").stderr
     done = remedy.on_terminal(cluster, "host1", "host", "reset", answer=b"n\n")
     results.check("a terminal is asked, and told that the cluster ends",
-                  done.returncode == 3 and "only voter" in done.stdout and cluster.status("host1"), done.stdout)
+                  done.returncode == 3 and "only voter" in done.stderr and cluster.status("host1"), done.stderr)
     remedy.follow(cluster, results, "To form or join another cluster", refusal, "host1")
     password = pathlib.Path(cluster.dir, "password")
     password.write_text(cluster.rc("admin")["OS_PASSWORD"], encoding="utf-8")

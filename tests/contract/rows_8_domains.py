@@ -214,8 +214,9 @@ row("an RC file as JSON", "member", "GET /v1/openrc?format=json", 200,
                         r".*OS_USERNAME='member'")})
 row("for the admin endpoint", "admin", "GET /v1/openrc?format=json&interface=admin", 200, has={"openrc": like("OS_INTERFACE='admin'")})
 row("for another project", "admin", "GET /v1/openrc?format=json&project=beta", 200, has={"openrc": like("OS_PROJECT_NAME='beta'")})
-row("names cannot break out of their quotes", "admin", "GET /v1/openrc?format=json&user=x%27%3Bid%3B%27", 200,
+row("names cannot break out of their quotes", "member", "GET /v1/openrc?format=json&user=x%27%3Bid%3B%27", 200,
     has={"openrc": like(r"OS_USERNAME='x'\\'';id;'\\'''")})
+row("of an unknown user is 404", "admin", "GET /v1/openrc?user=nope-<new>", 404)
 row("of an unknown project is 404", "admin", "GET /v1/openrc?project=nope-<new>", 404)
 row("of an unknown interface is 400", "admin", "GET /v1/openrc?interface=x", 400)
 row("of a project of others: its name is unknown", "member", "GET /v1/openrc?project=beta", 404)

@@ -1,6 +1,6 @@
 // How a page recognizes the file of an upload that an earlier page has queued, before any piece of it has arrived.
 // Raw disks often have the same size. Reading all of a large one first would take as long as sending it.
-import { hex } from './work.js';
+import { sha256 } from './work.js';
 
 const WHOLE = 16 << 20; // bytes up to which all of a file is read
 const SAMPLES = 256;
@@ -14,7 +14,7 @@ export function samplesOf(size) {
 
 export async function markOf(file) {
   const data = await new Blob(samplesOf(file.size).map(([from, to]) => file.slice(from, to))).arrayBuffer();
-  const sample = hex(await crypto.subtle.digest('SHA-256', data));
+  const sample = await sha256(data);
   return { name: file.name, size: file.size, modified: file.lastModified, sample };
 }
 

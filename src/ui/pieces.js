@@ -6,7 +6,7 @@ import { LANES, Lanes } from './lanes.js';
 import { Routes, ask } from './routes.js';
 import { session, waitForLogin } from './session.js';
 import { update } from './ui.js';
-import { hex, newKey, optional, pause, throwIfStopped } from './work.js';
+import { free, hex, newKey, optional, pause, sha256, throwIfStopped } from './work.js';
 import { ZeroFinder, dataHeader, isZero } from './zeros.js';
 
 const FULL = 8000; // before a piece is sent again for which there was no room
@@ -207,19 +207,6 @@ export async function patiently(job, method, path, options) {
       throwIfStopped({ aborted: job.over });
     }
   }
-}
-
-/** Frees the memory now. Chromium would keep all that was read until it tidies up, even after data.transfer(0). */
-function free(data) {
-  const { port1, port2 } = new MessageChannel();
-  port1.postMessage(null, [data]);
-  port2.close();
-}
-
-async function sha256(data) {
-  const sum = await crypto.subtle.digest('SHA-256', data);
-  free(data);
-  return hex(sum);
 }
 
 /** The digest of a piece, by chunks if the upload says so. */

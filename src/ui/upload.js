@@ -13,7 +13,8 @@ import { each, newKey, optional } from './work.js';
 
 /**
  * What stored.js keeps, and {key, file, state, sent, error, ...}. The states are broken (it needs its file), waiting,
- * sending, paused, comparing, checking, unpacking, importing (from a URL), failed, and done (with a report or a flaw).
+ * sending, paused, comparing, checking, unpacking, importing (from a URL), failed, done (with a report or a flaw), and
+ * adopted (from an earlier page, and the hosts have not yet said whether it needs its file).
  */
 export const jobs = [];
 
@@ -168,7 +169,7 @@ export function pauseJob(job) {
 
 export async function resumeJob(job) {
   await job.running; // it may still be ending
-  if (['broken', 'paused', 'failed'].includes(job.state)) {
+  if (['adopted', 'broken', 'paused', 'failed'].includes(job.state)) {
     Object.assign(job, { state: 'waiting', error: null, full: null, marks: [], over: false });
     runNext();
   }
@@ -359,14 +360,15 @@ async function checkResting(job) {
 }
 
 async function adopt(stored) {
-  const job = newJob({ ...stored, state: 'broken', fromStore: true });
+  const goesOn = stored.method || (stored.disk && imageIdsOf(stored).length); // the hosts may have all that they need
+  const job = newJob({ ...stored, state: goesOn ? 'adopted' : 'broken', fromStore: true });
   if (!job.size && !job.method && !(await completeOld(job))) {
     endJob(job);
   } else if (job.user === session?.user.id && !jobs.some(({ key }) => key === job.key)) {
     jobs.push(job);
     await optional(checkResting(job));
-    if (jobs.includes(job) && (job.method || (job.disk && imageIdsOf(job).length))) {
-      await resumeJob(job); // the hosts may have all that they need
+    if (jobs.includes(job) && goesOn) {
+      await resumeJob(job);
     }
   }
 }

@@ -5,6 +5,20 @@ export const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 export const hex = (data) => [...new Uint8Array(data)].map((b) => b.toString(16).padStart(2, '0')).join('');
 export const newKey = () => hex(crypto.getRandomValues(new Uint8Array(16)));
 
+/** Frees the memory now. Chromium would keep all that was read until it tidies up, even after data.transfer(0). */
+export function free(data) {
+  const { port1, port2 } = new MessageChannel();
+  port1.postMessage(null, [data]);
+  port2.close();
+}
+
+/** The digest in hexadecimal digits. Frees the data. */
+export async function sha256(data) {
+  const sum = await crypto.subtle.digest('SHA-256', data);
+  free(data);
+  return hex(sum);
+}
+
 /** The user has canceled the work before this step began, so the step has changed nothing. */
 export class Stopped extends Error {}
 

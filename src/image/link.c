@@ -15,6 +15,7 @@
 #include "tessera/base/str.h"
 #include "tessera/identity/grant.h"
 #include "tessera/meta/directory.h"
+#include "tessera/meta/soft_delete.h"
 #include "tessera/meta.h"
 #include "tessera/meta/pending.h"
 #include "tessera/sys/expiry.h"
@@ -125,6 +126,13 @@ static bool has_own_links(struct meta_view *view, const struct caller *caller, c
            meta_dir_list(view, DIR_LINK, prefix, "", 1, &first) == 0 && json_array_size(first) > 0;
 }
 
+static bool is_gone_for_good(struct meta_view *view, const char *id)
+{
+    json_auto_t *live = NULL, *deleted = NULL;
+    return meta_image_get(view, id, &live) == TSR_ENOENT &&
+           soft_delete_get(view, id, &deleted) == TSR_ENOENT;
+}
+
 /* The ids of the entries that the caller sees begin with this. The image's project and
  * administrators see all, and other projects see their own. */
 static int visible_prefix(struct meta_view *view, const struct caller *caller, const char *id,
@@ -134,7 +142,8 @@ static int visible_prefix(struct meta_view *view, const struct caller *caller, c
     int rv = image_find(view, caller, id, ACT_SHOW, &image, err);
     if (rv != 0) {
         project_prefix(caller, id, out);
-        bool out_of_reach = (rv == TSR_ENOENT || rv == TSR_EFORBIDDEN) && uuid_valid(id);
+        bool out_of_reach = (rv == TSR_ENOENT || rv == TSR_EFORBIDDEN) && uuid_valid(id) &&
+                            !is_gone_for_good(view, id);
         return out_of_reach && has_own_links(view, caller, out) ? 0 : rv;
     }
     const char *owner = json_str(image, "owner");

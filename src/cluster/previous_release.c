@@ -21,9 +21,9 @@ void previous_release_complete_report(json_t *report)
     }
 }
 
-void previous_release_complete_cache_report(json_t *report)
+void previous_release_complete_cache_report(json_t *cache_report)
 {
-    json_set_bool(report, "maps", true);
+    json_set_bool(cache_report, "maps", true);
 }
 
 void previous_release_complete_join(json_t *request)

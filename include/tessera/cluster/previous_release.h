@@ -8,7 +8,7 @@
 /* Adds the flags without which 1.1.0 refuses features, and moves no replica. */
 void previous_release_complete_report(json_t *report);
 /* Adds the flag without which 1.1.0 lets a cache warm no snapshot that shares blocks. */
-void previous_release_complete_cache_report(json_t *report);
+void previous_release_complete_cache_report(json_t *cache_report);
 /* Adds the flags without which 1.1.0 refuses a request to join. */
 void previous_release_complete_join(json_t *request);
 /* 1.1.0 has other names for `secret` in some join tokens and requests to join. This gives it its

@@ -289,7 +289,8 @@ def run_mix(mix, results):
 
 def delete_all(hosts, results):
     def none_left():
-        images = hosts[0].call("GET", "/v2/images?limit=1000").json()["images"]
+        # An odd request may make its image the newest version, which hides the project's others.
+        images = [image for hidden in ("false", "true") for image in hosts[0].call("GET", f"/v2/images?limit=1000&os_hidden={hidden}").json()["images"]]
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             list(pool.map(lambda image: hosts[0].call("DELETE", f"/v2/images/{image['id']}"), images))
         return not images

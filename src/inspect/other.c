@@ -1,5 +1,6 @@
 /* Recognizes data that is no disk but is often uploaded as one. The refusal names it, so that the
  * user knows what went wrong. */
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -118,13 +119,19 @@ bool inspect_is_ova(const uint8_t *head, size_t size)
     return name > 4 && strncasecmp((const char *)head + name - 4, ".ovf", 4) == 0;
 }
 
+static size_t skip_blanks(const uint8_t *head, size_t size, size_t at)
+{
+    while (at < size && strchr(" \t\r\n", head[at]) != NULL && head[at] != 0) {
+        at++;
+    }
+    return at;
+}
+
 /* Skips blanks, comments and an XML declaration, and returns where the first tag may begin. */
 static size_t skip_prolog(const uint8_t *head, size_t size, size_t at)
 {
     for (;;) {
-        while (at < size && strchr(" \t\r\n", head[at]) != NULL && head[at] != 0) {
-            at++;
-        }
+        at = skip_blanks(head, size, at);
         bool comment = size - at >= 4 && memcmp(head + at, "<!--", 4) == 0;
         bool declaration = size - at >= 5 && memcmp(head + at, "<?xml", 5) == 0;
         const char *end = comment ? "-->" : "?>";
@@ -137,19 +144,88 @@ static size_t skip_prolog(const uint8_t *head, size_t size, size_t at)
     }
 }
 
-/* A server may answer a download that needs a login with an HTML page. */
-static bool is_page(const uint8_t *head, size_t size)
+static bool begins_with(const uint8_t *text, size_t size, const char *word)
 {
-    static const char *const words[] = {"<!doctype html", "<html",   "<head", "<body",
-                                        "<meta ",         "<script", "<title"};
-    size_t at = skip_prolog(head, size, size >= 3 && memcmp(head, "\xef\xbb\xbf", 3) == 0 ? 3 : 0);
-    for (size_t n = 0; n < sizeof(words) / sizeof(words[0]); n++) {
-        size_t length = strlen(words[n]);
-        if (size - at >= length && strncasecmp((const char *)head + at, words[n], length) == 0) {
+    return size >= strlen(word) && strncasecmp((const char *)text, word, strlen(word)) == 0;
+}
+
+static bool begins_page(const uint8_t *text, size_t size)
+{
+    if (!begins_with(text, size, "<!doctype")) {
+        return begins_with(text, size, "<html");
+    }
+    size_t at = skip_blanks(text, size, strlen("<!doctype"));
+    return begins_with(text + at, size - at, "html");
+}
+
+/* Browsers also show a page that lacks its frame, and begins with one of its elements. */
+static bool begins_with_element(const uint8_t *text, size_t size)
+{
+    static const char *const tags[] = {
+        "<a",  "<b",   "<base", "<br",      "<center", "<div",   "<font",     "<form",
+        "<h1", "<h2",  "<h3",   "<iframe",  "<img",    "<input", "<link",     "<main",
+        "<p",  "<pre", "<span", "<section", "<style",  "<table", "<noscript", "<frameset"};
+    for (size_t n = 0; n < array_len(tags); n++) {
+        size_t end = strlen(tags[n]);
+        if (size > end && begins_with(text, size, tags[n]) &&
+            (isspace(text[end]) || text[end] == '>' || text[end] == '/')) {
             return true;
         }
     }
     return false;
+}
+
+/* The server's script may have printed warnings before the page. */
+static bool has_page_on_later_line(const uint8_t *text, size_t size)
+{
+    for (size_t at = 1; at < size; at++) {
+        if (text[at - 1] == '\n' && begins_page(text + at, size - at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A disk could begin with a short tag by chance, so elements count only in a text. */
+static bool is_html(const uint8_t *head, size_t size)
+{
+    static const char *const words[] = {"<head", "<body", "<meta ", "<script", "<title"};
+    size_t at = skip_prolog(head, size, begins_with(head, size, "\xef\xbb\xbf") ? 3 : 0);
+    if (begins_page(head + at, size - at)) {
+        return true;
+    }
+    for (size_t n = 0; n < array_len(words); n++) {
+        if (begins_with(head + at, size - at, words[n])) {
+            return true;
+        }
+    }
+    return inspect_is_text(head, size) &&
+           (begins_with_element(head + at, size - at) || has_page_on_later_line(head, size));
+}
+
+/* Tags need only ASCII, so other characters become question marks. @low is the position of a
+ * character's low byte. */
+static bool is_html_in_utf16(const uint8_t *head, size_t size, size_t low)
+{
+    uint8_t ascii[1024];
+    size_t count = 0;
+    bool has_mark = head[low] == 0xff;
+    for (size_t at = has_mark ? 2 : 0; at + 1 < size && count < sizeof(ascii); at += 2) {
+        ascii[count++] = head[at + 1 - low] == 0 && head[at + low] < 0x80 ? head[at + low] : '?';
+    }
+    return count > 0 && is_html(ascii, count);
+}
+
+/* A server may answer a download that needs a login with an HTML page. */
+static bool is_page(const uint8_t *head, size_t size)
+{
+    if (size >= 2 && (memcmp(head, "\xff\xfe", 2) == 0 || memcmp(head, "<\0", 2) == 0)) {
+        return is_html_in_utf16(head, size, 0);
+    }
+    if (size >= 2 && (memcmp(head, "\xfe\xff", 2) == 0 || memcmp(head, "\0<", 2) == 0)) {
+        return is_html_in_utf16(head, size, 1);
+    }
+    return is_html(head, size);
 }
 
 bool inspect_is_text(const uint8_t *head, size_t size)

@@ -11,7 +11,8 @@ from lib.samples import partitioned
 
 PAGE = b"<!-- portal -->\n<!DOCTYPE html>\n<html><head><title>Sign in</title></head><body>Please sign in.</body></html>\n"
 DISK = partitioned()
-FILES = {"page": PAGE, "page.gz": gzip.compress(PAGE), "disk": DISK, "cut": DISK[:4096], "cut.gz": gzip.compress(DISK[:4096])}
+FILES = {"page": PAGE, "page.gz": gzip.compress(PAGE), "disk": DISK, "cut": DISK[:4096], "cut.gz": gzip.compress(DISK[:4096]),
+         "utf-16": PAGE.decode().encode("utf-16"), "form": b'<form method="post"><input name="user"></form>'}
 
 
 class Server(http.server.BaseHTTPRequestHandler):
@@ -64,6 +65,9 @@ def login_page(results, host, base):
     for formats in (("raw", "bare"), ("aki", "aki"), ("raw", "docker")):
         data, message = imported(host, f"{base}/length/page", formats)
         results.check(f"a login page is no image in {formats}", data is None and "HTML page" in message, message)
+    for name in ("utf-16", "form"):
+        data, message = imported(host, f"{base}/length/{name}")
+        results.check(f"nor is the page {name}", data is None and "HTML page" in message, message)
     before = host.call("GET", "/v2/images").json()["images"]
     code, said = host.command("image", "upload", f"{base}/chunked/page")
     results.check("the command fails, and says why", code == 1 and "HTML page" in said, said)

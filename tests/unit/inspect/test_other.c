@@ -94,6 +94,7 @@ static void web_pages_are_known_behind_blanks(void **state)
         bool page;
     } table[] = {{"<!doctype html", true},
                  {"<!DOCTYPE HTML>", true},
+                 {"<!DOCTYPE\n  html>", true},
                  {"<html", true},
                  {"<Head>", true},
                  {" \t\r\n<html>", true},
@@ -103,6 +104,15 @@ static void web_pages_are_known_behind_blanks(void **state)
                  {"<?xml version='1.0'?>\n<html xmlns=", true},
                  {"<script>location='/login'", true},
                  {"<meta http-equiv=refresh", true},
+                 {"<form method=post>", true},
+                 {"\n<DIV>", true},
+                 {"<a href='/login'>Found</a>", true},
+                 {"<br/>\n<b>Warning</b>", true},
+                 {"Notice: no index\r\n<!DOCTYPE html>", true},
+                 {"<format>", false},
+                 {"<p", false},
+                 {"<p>\x01", false},
+                 {"\x01\n<html>", false},
                  {"<!-- <html>", false},
                  {"<htm", false},
                  {"<!doctype xml", false},
@@ -115,6 +125,29 @@ static void web_pages_are_known_behind_blanks(void **state)
         expect_name(table[n].text, strlen(table[n].text), table[n].page ? "an HTML page" : NULL);
     }
     expect_name("\0<html>", 7, NULL); /* a zero is no blank */
+}
+
+static void expect_name_in_utf16(const char *text, const char *name)
+{
+    for (size_t low = 0; low <= 1; low++) {
+        char wide[200] = {0};
+        wide[low] = '\xff';
+        wide[1 - low] = '\xfe';
+        for (size_t n = 0; text[n] != '\0'; n++) {
+            wide[2 + 2 * n + low] = text[n];
+        }
+        expect_name(wide, 2 + 2 * strlen(text), name);
+        expect_name(wide + 2, 2 * strlen(text), name); /* without the byte-order mark */
+    }
+}
+
+static void web_pages_are_known_in_utf16(void **state)
+{
+    (void)state;
+    expect_name_in_utf16("<!DOCTYPE html>", "an HTML page");
+    expect_name_in_utf16("<!-- portal -->\r\n<form>Passw\xf6rter</form>", "an HTML page");
+    expect_name_in_utf16("<Envelope>", NULL);
+    expect_name("\xff\xfe", 2, NULL);
 }
 
 static void data_in_a_disk_format_has_no_other_name(void **state)
@@ -132,4 +165,5 @@ TEST_MAIN(cmocka_unit_test(packed_data_and_archives_have_names),
           cmocka_unit_test(the_first_file_of_a_tar_archive_tells_an_ova),
           cmocka_unit_test(old_tar_archives_are_known_by_their_sum),
           cmocka_unit_test(web_pages_are_known_behind_blanks),
+          cmocka_unit_test(web_pages_are_known_in_utf16),
           cmocka_unit_test(data_in_a_disk_format_has_no_other_name))

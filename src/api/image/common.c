@@ -45,15 +45,10 @@ void image_json_cb(void *arg, int status, json_t *result, const struct err *err)
 void image_shown_cb(void *arg, int status, json_t *image, const struct err *err)
 {
     struct api_req *r = arg;
-    if (api_release(r)) {
-        return;
+    if (status == 0) {
+        image_show(&r->o->image->limits->shown, &r->caller, image);
     }
-    if (status != 0) {
-        api_error(r, status, err);
-        return;
-    }
-    image_show(&r->o->image->limits->shown, &r->caller, image);
-    api_json(r, 200, json_incref(image));
+    image_json_cb(r, status, image, err);
 }
 
 bool image_media_is(const char *content_type, const char *media)

@@ -9,7 +9,7 @@
 /* Whether an external Keystone knows the rights of the link's maker. Otherwise use grant_check. */
 bool links_need_keystone(const struct api_req *r, const json_t *link);
 
-/* One question to Keystone about a link's maker, who is then in check.caller. */
+/* Asks Keystone which rights a link's maker has now. The answer is in check.caller. */
 struct link_inquiry {
     struct keystone_check check;
     struct api_req *r;
@@ -24,8 +24,7 @@ void link_inquiry_end(struct link_inquiry *q);
 /* Finds the link's image, if @maker may download it under this host's rules. */
 int links_find_image(struct api_req *r, const json_t *link, struct caller *maker,
                      json_t **image_out);
-/* Whether a failure of these checks says that the link does not work, and not that it is unknown.
- */
+/* Whether @status proves that the link does not work. After other failures that is unknown. */
 bool links_is_refusal(int status);
 
 void links_list(struct api_req *r);

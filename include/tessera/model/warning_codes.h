@@ -223,8 +223,8 @@
       "keeps only the data of its images, and then `tessera cluster join TOKEN`.",                 \
       "Decide which of the two clusters to keep", "tessera doctor")                                \
     X(DRILL, WARNING, "The cluster was restored with `tessera restore FILE --drill`.",             \
-      "When the drill is over, stop its hosts, or run `tessera host reset` on them.",              \
-      "Stop these hosts when the drill is over", "systemctl stop tesserad")                        \
+      "When the drill is over, run `tessera host reset` on its hosts.",                            \
+      "Reset these hosts when the drill is over", "tessera host reset")                            \
     X(NO_HOST_IN_SERVICE, WARNING,                                                                 \
       "Every running image host is in maintenance. None of them passes `/health/ready`, so a "     \
       "load balancer has nowhere to send clients.",                                                \

@@ -236,12 +236,14 @@ bool api_replay(struct api_req *r)
         return false; /* the log returns the recorded answer of a create */
     }
     int rv = recorded(r, view, &code, &result);
+    bool unfinished =
+        rv == 0 && code == 0 && is_replace(r) && replace_left_rival(view, &r->caller, result);
     meta_view_close(view);
     if (rv == TSR_EUNPROCESSABLE) {
         api_error(r, rv, NULL);
         return true;
     }
-    bool answered = rv == 0 && is_for(r, result);
+    bool answered = rv == 0 && !unfinished && is_for(r, result);
     if (answered) {
         answer_again(r, code, result);
     }

@@ -3,7 +3,7 @@
  * The change is a batch of image.update, each with the version of the record that was read. So of
  * two rivals that hide the same image, the second is refused and reads again. Rivals for a new name
  * share no record, and both succeed. Each therefore looks once more after its change, and the later
- * one then finds the other. */
+ * one then finds the other. If its host dies before that look, the repeated request makes it. */
 #include "tessera/image/replace.h"
 
 #include <stdlib.h>
@@ -14,6 +14,7 @@
 #include "image/namesakes.h"
 #include "image/patch.h"
 #include "image/render.h"
+#include "image/webhook/notice.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -137,10 +138,10 @@ static int add_commands(const struct replacement *r, struct meta_view *view, jso
 }
 
 /* Whether another change has followed ours, and has taken the name from the image again. */
-static bool is_overtaken(const struct replacement *r, const json_t *record)
+static bool is_overtaken(const json_t *switched, const json_t *record)
 {
     return !image_status_in(record, IMAGE_ACTIVE) || json_bool(record, "os_hidden", false) ||
-           !json_equal(json_object_get(record, "name"), json_object_get(r->record, "name"));
+           !json_equal(json_object_get(record, "name"), json_object_get(switched, "name"));
 }
 
 static int evaluate(struct replacement *r, json_t *commands, struct err *err)
@@ -152,7 +153,7 @@ static int evaluate(struct replacement *r, json_t *commands, struct err *err)
         return rv;
     }
     rv = image_find(view, &r->caller, r->id, ACT_MODIFY, &record, err);
-    if (r->switched && (rv == TSR_ENOENT || (rv == 0 && is_overtaken(r, record)))) {
+    if (r->switched && (rv == TSR_ENOENT || (rv == 0 && is_overtaken(r->record, record)))) {
         return 0;
     }
     if (rv != 0) {
@@ -223,6 +224,25 @@ static void attempt(struct replacement *r)
 bool replace_was_raced(int status)
 {
     return status == TSR_EVERSION || status == TSR_ENOENT || status == TSR_EEXIST;
+}
+
+bool replace_left_rival(struct meta_view *view, const struct caller *caller, const json_t *result)
+{
+    const json_t *switched = json_obj(notice_result(result), "image");
+    json_auto_t *record = NULL, *others = NULL, *members = NULL;
+    struct err err = {0};
+    if (meta_image_get(view, json_str_or(switched, "id", ""), &record) != 0 ||
+        is_overtaken(switched, record) ||
+        namesakes_find(view, caller, record, &others, &members, &err) != 0) {
+        return false;
+    }
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        if (json_int(json_array_get(others, i), "updated_at", 0) <=
+            json_int(switched, "updated_at", 0)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void replace_versions(struct image_ctx *ctx, const struct caller *caller, const char *id,

@@ -12,6 +12,10 @@ void replace_versions(struct image_ctx *ctx, const struct caller *caller, const 
                       const char *name, image_cb cb, void *arg);
 /* Whether an attempt with this outcome met another change, so that a further attempt followed. */
 bool replace_was_raced(int status);
+/* Whether the switch with the recorded @result has missed an image that got the name just before
+ * it, and both are still listed. A repeated request then calls replace_versions, which goes on
+ * after the recorded attempts. Images that have got the name since do not count. */
+bool replace_left_rival(struct meta_view *view, const struct caller *caller, const json_t *result);
 
 /* An image that does not exist yet. */
 struct replace_plan {

@@ -201,6 +201,8 @@ def repeated_requests(site, results):
         return site.client.call("POST", f"/v1/images/{new}/replace?name={name}", None, {"Idempotency-Key": "switch"}).status
 
     assert switch("again") == 200
+    later = site.add("again")
+    results.equal("a repeated request does not hide a later upload", (switch("again"), sorted(site.named("again"))), (200, sorted([new, later])))
     site.root(f"tessera image set {old} --replace")
     results.equal("a repeated request does not undo a rollback", (switch("again"), site.named("again")), (200, [old]))
     results.equal("its key is refused for another name", switch("other"), 422)

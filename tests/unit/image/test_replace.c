@@ -265,6 +265,38 @@ static void one_version_stays_listed_when_rivals_race(void **state)
     }
 }
 
+/* Takes @result. */
+static bool left_rival(json_t *result)
+{
+    meta_view_auto_t *view = NULL;
+    check_ok(meta_view_open(w.meta, &view));
+    bool left = replace_left_rival(view, &w.owner, result);
+    json_decref(result);
+    return left;
+}
+
+static json_t *result_at(struct version v, int64_t updated_at)
+{
+    json_t *record = world_record(&w, v.id);
+    check_ok(json_set_int(record, "updated_at", updated_at));
+    return json_pack("{s:[{s:o}]}", "results", "image", record);
+}
+
+static void a_switch_without_its_look_afterwards_is_unfinished(void **state)
+{
+    (void)state;
+    struct version rival = active("golden", "p1", "shared", false);
+    struct version own = active("golden", "p1", "shared", false);
+    json_auto_t *record = world_record(&w, rival.id);
+    int64_t listed_at = json_int(record, "updated_at", 0);
+    check(left_rival(result_at(own, listed_at + 1)));
+    check(!left_rival(result_at(own, listed_at - 1)));
+    json_t *overtaken = result_at(own, INT64_MAX);
+    check_ok(replace_as(&w.owner, rival, NULL));
+    check(!left_rival(overtaken));
+    check(!left_rival(result_at(rival, INT64_MAX)));
+}
+
 static void the_webhook_hears_of_each_version_and_member(void **state)
 {
     (void)state;
@@ -297,4 +329,5 @@ TEST_MAIN(with(one_change_hides_only_the_owners_namesakes),
           with(a_switch_that_exceeds_the_limit_of_members_changes_nothing),
           with(more_namesakes_than_a_page_are_hidden),
           with(one_version_stays_listed_when_rivals_race),
+          with(a_switch_without_its_look_afterwards_is_unfinished),
           with(the_webhook_hears_of_each_version_and_member))

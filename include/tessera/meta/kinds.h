@@ -111,7 +111,7 @@
       FIELDS("event at kind object user user_id project project_id request_id host owner count " \
              "task properties changed images disk reason index next cluster " \
              "busy_images busy_cluster", \
-             "text parts detail fields memory", "")) \
+             "text owner_text parts detail fields memory", "")) \
     \
     /* A cache's certificate is of no use without the authority's key, so it must join again. */ \
     X(CACHE, "cache", DIRECTORY, NEVER, DIR_ALONE, MATTERS, NAMED("Cache", "cache"), LEFT_OUT) \

@@ -117,6 +117,7 @@ def restored(cluster, results):
         for seed in range(5):
             images.append((client.create(f"image{seed}", my_property="x" * seed).json()["id"], lib.Body(seed, 9 * lib.MIB)))
             assert client.upload(*images[-1]).status == 204
+        assert client.call("POST", f"/v2/images/{images[0][0]}/members", {"member": lib.new_id()}).status == 200  # its event has a further field
         records = {image_id: client.call("GET", f"/v2/images/{image_id}").json() for image_id, _ in images}
     thread = threading.Thread(target=upload, args=(cluster, during, stop))
     thread.start()

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/base/version.h"
@@ -114,6 +115,17 @@ static int inquire(struct inquiry *q, struct tls *tls, const char *cluster_id)
     return rv;
 }
 
+/* No older release tells its version before it has admitted a host. The record that stays there
+ * would hold up the very upgrade that the refusal advises. */
+static void explain_record(const struct host_files *files)
+{
+    log_error("daemon",
+              "the cluster has recorded this new host, and lists it as down. That holds up an "
+              "upgrade host by host, so before one, run `tessera host remove %s` on one of its "
+              "hosts and `tessera host reset` here. Join again after the upgrade",
+              files->me.name);
+}
+
 int older_hosts_check(struct daemon *d, struct err *err)
 {
     const struct host_files *files = &d->host.files;
@@ -135,9 +147,12 @@ int older_hosts_check(struct daemon *d, struct err *err)
     if (q.version[0] == '\0') {
         return 0;
     }
+    if (files->fresh && json_object_get(file, "contact_s") == NULL) { /* as a join writes it */
+        explain_record(files);
+    }
     return err_set(err, TSR_ENOTSUP,
                    "host %s runs version %s, which is too old to run beside %s. Upgrade all hosts "
-                   "to %s first, or stop all hosts, install %s on each, and start them. The data "
-                   "of this host is unchanged",
-                   q.name, q.version, tsr_version, VERSION_OLDEST_PEER, tsr_version);
+                   "to %s first, or stop all hosts, install this version on each, and start them. "
+                   "This host's data is unchanged",
+                   q.name, q.version, tsr_version, VERSION_OLDEST_PEER);
 }

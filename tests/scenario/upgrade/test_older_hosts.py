@@ -80,6 +80,7 @@ def first_start_beside_older_hosts(site, results, count=3):
         results.equal(f"the {attempt} start exits with 76", done.returncode, TOO_OLD)
     for words in (f"runs version {OLDER}", f"Upgrade all hosts to {PREVIOUS} first", "or stop all hosts"):
         results.check(f"it says: {words}", words in done.stderr, "" if words in done.stderr else done.stderr)
+    results.check("a member is not told to remove itself", "host remove" not in last.log())
     after = contents(last.data)
     results.equal("no file of its data has changed", [path for path in before.keys() | after.keys() if before.get(path) != after.get(path)], [])
     images.append(others[0].upload(2))
@@ -113,6 +114,23 @@ def new_host_cannot_join_older_ones(site, results):
     image = one.upload(1)
     one.stop().start()
     results.check("it becomes a member once the cluster is upgraded", machines.await_voters(one, new.start()) and new.serves(image))
+
+
+def refused_host_makes_way(site, results):
+    """Its record keeps two hosts from handing their votes over, so its log says how to get rid of that."""
+    one, two = hosts = site.cluster(2, releases.older(site.dir))
+    new = site.machine().start()
+    new.command("cluster", "join", one.must("cluster", "token", "create"))
+    results.equal("the new host exits with 76", new.process.wait(60), TOO_OLD)
+    lib.wait_for(lambda: one.hosts()[new.name]["state"] == "down", 60, 0.3)
+    remedy.follow(site, results, "has recorded this new host", new.log(), one.name, only="tessera host remove")
+    remedy.follow(site, results, "has recorded this new host", new.log(), new.name, only="tessera host reset")
+    for host in hosts:
+        await_leave_to_stop(host)
+        host.stop().start(releases.release())
+        results.check(f"{host.name} is upgraded", machines.await_voters(*hosts))
+    new.start().join(one)
+    results.check("the new host joins then", machines.await_voters(one, two, new))
 
 
 def lead(host, asked):
@@ -151,7 +169,7 @@ def forgotten_host_returns(site, results):
 
 
 STORIES = (by_way_of_the_previous_release, all_stopped, both_stopped, first_start_beside_older_hosts, first_start_beside_an_older_partner,
-           older_host_cannot_join, new_host_cannot_join_older_ones, forgotten_host_returns)
+           older_host_cannot_join, new_host_cannot_join_older_ones, refused_host_makes_way, forgotten_host_returns)
 
 if __name__ == "__main__":
     stored.own_network()

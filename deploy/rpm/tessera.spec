@@ -85,13 +85,12 @@ fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload || :
 # Settings that this version refuses do not end a service that runs.
-if why=$(/usr/sbin/tesserad --check-config /etc/tessera/tesserad.conf 2>&1); then
+if /usr/sbin/tesserad --check-config /etc/tessera/tesserad.conf >/dev/null; then
     if systemctl --quiet is-enabled tesserad.service || systemctl --quiet is-active tesserad.service; then
         systemctl restart tesserad.service || :
     fi
     systemctl try-restart tessera-ceph.service || :
 else
-    echo "$why" >&2
     if systemctl --quiet is-active tesserad.service; then
         echo "tessera-server: the earlier version goes on. Correct the settings, then run: systemctl restart tesserad" >&2
     else
@@ -118,12 +117,11 @@ fi
 [ -d /run/systemd/system ] || exit 0
 systemctl daemon-reload || :
 # The socket is never restarted, so that Nova's connections wait in it during an upgrade.
-if why=$(/usr/sbin/tesserad --check-config /etc/tessera/cache.conf 2>&1); then
+if /usr/sbin/tesserad --check-config /etc/tessera/cache.conf >/dev/null; then
     if systemctl --quiet is-enabled tessera-cache.service || systemctl --quiet is-active tessera-cache.service; then
         systemctl restart tessera-cache.service || :
     fi
 else
-    echo "$why" >&2
     echo "tessera-hypervisor: this version was not started. Correct the settings, then run: systemctl restart tessera-cache" >&2
 fi
 

@@ -21,6 +21,7 @@ from lib.packaged import CONF, DATA, RELEASES, Service, another, conversion, nex
 LONG_ONLY = True
 SLOW = True
 BUILT_ON = "bookworm"
+DOUBT = "[x_] is found anywhere in a name"
 
 
 def digests(folder):
@@ -254,6 +255,13 @@ def cluster_with_image(service):
         "sh", "-c", f"tessera image download kept | cmp - /disk && grep -x 'import_threads = 7' {CONF}", check=False).returncode == 0
 
 
+def add_doubtful_expression(service):
+    """The settings stay valid, but --check-config warns of them."""
+    with open(service.system.path("/etc/tessera/protections.conf"), "w", encoding="utf-8") as f:
+        f.writelines(f"[{expression}]\ncreate = @\nread = @\nupdate = @\ndelete = @\n" for expression in ("x_", ".*"))
+    service.settings("property_protection_file = /etc/tessera/protections.conf\n")
+
+
 def previous_release(service, old, packages):
     """A running installation of the previous release gets the packages."""
     system, check = service.system, service.check
@@ -264,7 +272,9 @@ def previous_release(service, old, packages):
     def running():
         return system.run(f"/proc/{service.property('MainPID')}/exe", "--version").stdout
     check("the previous release runs from its packages", intact() and f" {releases.PREVIOUS}" in running(), running)
-    system.run(*debian.APT, "install", *system.copy(*packages))
+    add_doubtful_expression(service)
+    said = system.run(*debian.APT, "install", *system.copy(*packages)).stdout
+    check("the upgrade shows the warnings about the settings", DOUBT in said, said[-1500:])
     check("the upgrade restarts it as this version", os.path.basename(packages[0]).split("_")[1] in running(), running)
     check("it has its image and settings, and starts at boot", intact() and service.property("UnitFileState") == "enabled", service.log)
 
@@ -283,7 +293,9 @@ def rpms(service, folder):
     said = system.run(*install, "--replacepkgs").stdout
     check("wrong settings keep the running version", "the earlier version goes on" in said and service.property("MainPID") == before, said)
     stored.rewrite(system.path(CONF), "replicas = many\n", "")
-    system.run(*install, "--replacepkgs")
+    add_doubtful_expression(service)
+    said = system.run(*install, "--replacepkgs").stdout
+    check("rpm shows the warnings about the settings", DOUBT in said, said)
     check("otherwise rpm restarts it with its image and settings", intact() and service.property("MainPID") != before, service.log)
     system.run("rpm", "--force-debian", "-e", "tessera-server")
     check("removal stops it, and keeps images and settings", not system.run("pgrep", "tesserad", check=False).stdout and

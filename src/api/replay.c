@@ -177,6 +177,27 @@ static void answer_fetched(struct api_req *r)
     api_json(r, 200, image);
 }
 
+/* With a webhook, the outcome also has the image, and may then be too long to be recorded. So this
+ * reports the member as it is now. */
+static void answer_member(struct api_req *r)
+{
+    struct err err = {0};
+    json_t *member = NULL;
+    bool adds = http_method(r->http) == HTTP_METHOD_POST;
+    const char *project = adds ? json_str_or(r->body, "member", "") : r->args[1];
+    struct meta_view *view = api_view(r);
+    if (view == NULL) {
+        return;
+    }
+    int rv = image_member_get(view, &r->caller, r->args[0], project, &member, &err);
+    meta_view_close(view);
+    if (rv != 0) {
+        api_error(r, rv, &err);
+        return;
+    }
+    api_json(r, 200, member);
+}
+
 static void answer_again(struct api_req *r, int code, const json_t *result)
 {
     const json_t *session = json_obj(json_obj(result, "image"), "session");
@@ -214,6 +235,8 @@ static void answer_again(struct api_req *r, int code, const json_t *result)
             image_show(&r->o->image->limits->shown, &r->caller, shown);
         }
         api_json(r, 200, shown);
+    } else if (strcmp(what, "members") == 0 && !removal) {
+        answer_member(r);
     } else {
         api_empty(r, 204);
     }

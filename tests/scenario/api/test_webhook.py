@@ -92,6 +92,16 @@ def changes_at_once(cluster, results):
     results.equal("and the last one has all", told[-1], tags)
 
 
+def members_of_a_large_image(cluster, results):
+    """The outcome of such a change is too long to be recorded."""
+    with lib.Client(cluster, "host1") as client:
+        image = client.call("POST", "/v2/images", {"visibility": "shared", "a": "x" * 40000, "b": "x" * 40000}).json()["id"]
+        for method, path, given in (("POST", "members", {"member": "partner"}), ("PUT", "members/partner", {"status": "accepted"})):
+            first, again = (client.call(method, f"/v2/images/{image}/{path}", given, {"Idempotency-Key": "large"}) for _ in range(2))
+            results.equal(f"a repeated {method} of a large image's member succeeds", (first.status, again.status), (200, 200))
+            results.equal("with the same answer", again.json(), first.json())
+
+
 def body(cluster, results):
     names = cluster.names()
     leader = cluster.leader()
@@ -122,6 +132,7 @@ def body(cluster, results):
     results.check("all hosts are back", cluster.await_ready() is not None)
     members_and_imports(cluster, results, other)
     changes_at_once(cluster, results)
+    members_of_a_large_image(cluster, results)
     downloads(cluster, results, cluster.leader())
     slow(cluster, results)
     if lib.LONG:

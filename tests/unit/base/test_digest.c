@@ -64,23 +64,31 @@ static void crc32c_follows_rfc_3720(void **state)
     check_int(crc32c(crc32c(0, "1234", 4), "56789", 5), 0xe3069283);
 }
 
-static void both_implementations_of_crc32c_agree(void **state)
+static void check_against_table(uint32_t (*other)(uint32_t crc, const void *data, size_t size))
 {
-    (void)state;
-    if (!crc32c_has_sse42()) {
-        skip();
-    }
     static uint8_t data[40000];
     for (size_t i = 0; i < sizeof(data); i++) {
         data[i] = (uint8_t)(i * 167 + 13 + i / 251);
     }
     for (size_t start = 0; start < 9; start++) {
         for (size_t size = 0; start + size <= sizeof(data); size++) {
-            if (size > 300 && (size + 9) % 4096 > 18) {
+            if (size > 1100 && (size + 9) % 4096 > 18) {
                 continue; /* long data is tried only around the ends of its stripes */
             }
-            check_int(crc32c_table(77, data + start, size), crc32c_sse42(77, data + start, size));
+            check_int(crc32c_table(77, data + start, size), other(77, data + start, size));
         }
+    }
+}
+
+static void all_implementations_of_crc32c_agree(void **state)
+{
+    (void)state;
+    if (!crc32c_has_sse42()) {
+        skip();
+    }
+    check_against_table(crc32c_sse42);
+    if (crc32c_has_avx512()) {
+        check_against_table(crc32c_avx512);
     }
 }
 
@@ -123,4 +131,4 @@ static void digests_of_parts_are_those_of_openssl(void **state)
 TEST_MAIN(cmocka_unit_test(digests_of_parts_are_those_of_openssl),
           cmocka_unit_test(digests_of_abc_are_the_published_ones),
           cmocka_unit_test(hmac_follows_rfc_4231), cmocka_unit_test(crc32c_follows_rfc_3720),
-          cmocka_unit_test(both_implementations_of_crc32c_agree))
+          cmocka_unit_test(all_implementations_of_crc32c_agree))

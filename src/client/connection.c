@@ -16,8 +16,22 @@
 #include "tessera/client/observer.h"
 #include "tessera/model/reason.h"
 
+void connection_keep_open(struct connection *conn)
+{
+    if (conn->session == NULL && conn->socket == NULL) {
+        conn->session = tsr_need(http_client_session_new());
+    }
+}
+
+void connection_close(struct connection *conn)
+{
+    http_client_session_free(conn->session);
+    conn->session = NULL;
+}
+
 void connection_free(struct connection *conn)
 {
+    connection_close(conn);
     shared_token_free(conn->token);
     json_decref(conn->cloud);
 }
@@ -47,9 +61,13 @@ static int log_in_with(const struct connection *conn, struct http_client_request
     return rv;
 }
 
-static int log_in_first(const void *conn, struct login *l, struct err *err)
+/* Only this login may use the kept connection, because any thread may renew one. */
+static int log_in_first(const void *arg, struct login *l, struct err *err)
 {
-    return log_in_with(conn, limits(conn), l, err);
+    const struct connection *conn = arg;
+    struct http_client_request how = limits(conn);
+    how.session = conn->session;
+    return log_in_with(conn, how, l, err);
 }
 
 /* The host of the first login may have died since. So the host in use is asked, if it serves

@@ -29,7 +29,7 @@ struct connection {
     uint64_t timeout_ms;     /* 0: CONNECTION_CALL_MS */
     bool (*look)(void *arg); /* called about once a second; true ends the call. May be NULL. */
     void *look_arg;
-    struct http_client_session *session; /* for polling; NULL: each call connects anew */
+    struct http_client_session *session; /* see connection_keep_open; may be NULL */
     bool sends_password;                 /* as in struct site_link */
 
     /* What the host has said of itself in its last answer. */
@@ -38,6 +38,14 @@ struct connection {
 };
 
 void connection_free(struct connection *conn);
+
+/* Otherwise each call connects anew, which over the network costs two more round trips and a TLS
+ * handshake. Over the local socket it does nothing. libcurl sends a request again if a kept
+ * connection ends without an answer, so this is only for calls that may be repeated. Copies of
+ * @conn share the connection, so a copy for another thread must clear `session`. */
+void connection_keep_open(struct connection *conn);
+/* Each call connects anew again. */
+void connection_close(struct connection *conn);
 
 /* --- calls ---------------------------------------------------------------------------------- */
 

@@ -195,6 +195,7 @@ int cli_connect(struct cli *cli)
         return CLI_USAGE;
     }
     if (cli->conn.socket != NULL) {
+        connection_close(&cli->conn); /* none is kept here */
         (void)str_copy(cli->conn.base, sizeof(cli->conn.base), "http://localhost");
         (void)str_copy(cli->conn.image_url, sizeof(cli->conn.image_url), cli->conn.base);
         return CLI_OK;

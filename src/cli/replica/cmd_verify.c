@@ -1,41 +1,35 @@
-/* tessera image verify: each host that has a replica of an image reads and hashes it, a second's
- * work at a time. Meanwhile hosts fetch damaged data from other hosts. At the end the command waits
+/* tessera image verify: each host that has a replica of an image reads and hashes it
+ * (verify_job.c). Meanwhile hosts fetch damaged data from other hosts. At the end the command waits
  * for that, and lists the replicas that are still incomplete. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/random.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
 #include "cli/image/deleted.h"
 #include "cli/replica/commands.h"
-#include "cli/terminal/progress.h"
+#include "cli/replica/verify_job.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
-#include "tessera/model/reason.h"
 #include "tessera/sys/clock.h"
 
 enum { HEAL_WAIT_MS = 120000, HEAL_STALL_MS = 10000, HEAL_LOOK_S = 2 };
 
+/* A host reads several chunks of a large image at once. So it has no more to do if images of one
+ * chunk go together, and the round trips for them overlap. */
+enum { SMALL_BYTES = 4 << 20, GROUP_MAX = 128 };
+
 struct verify {
-    bool quick, quiet;
-    bool canceled;     /* by `tessera job cancel` */
-    bool ends;         /* it only looks again at what was damaged */
+    struct verify_job job;
     bool unknown;      /* a host could not tell, for example because it is down */
-    bool listed;       /* a host lists the job */
     const char *after; /* skip images up to this one; NULL: no more to skip */
     char last[64];     /* the last image that was verified */
     unsigned images, replicas;
-    struct {
-        double all, ended, image; /* the sizes of the images: all, those that are done, this one */
-        size_t replicas, replica; /* of this image */
-        uint64_t began_ms;
-    } size;
-    uint32_t run; /* a random number, by which hosts remember the chunks that they have read */
-    json_t *job;  /* what the list of jobs shows */
+    json_t *group; /* images that will be read together */
     /* [{image, host, damaged, healed | unknown}]: replicas that were not as recorded */
     json_t *found;
     json_t *missing;     /* ids of images of which no host has the data */
@@ -44,92 +38,7 @@ struct verify {
     size_t without_data; /* those in `missing` that have never had any */
 };
 
-/* By a signal, or by `tessera job cancel`. The replica that is being read is left at the end of its
- * slice. */
-static bool is_canceled(const struct verify *v)
-{
-    return v->canceled || (interrupt_came() && !v->ends);
-}
-
-/* --- one replica ---------------------------------------------------------------------------- */
-
-/* Which part of everything is verified, if @part of the present replica is. */
-static double share_of(const struct verify *v, double part)
-{
-    double replicas = v->size.replicas > 0 ? (double)v->size.replicas : 1;
-    double ended = v->size.ended + v->size.image * ((double)v->size.replica + part) / replicas;
-    return v->size.all > 0 && ended < v->size.all ? ended / v->size.all : 1;
-}
-
-static void clear_line(void)
-{
-    if (isatty(STDERR_FILENO) == 1) {
-        (void)fprintf(stderr, "\r\033[K");
-    }
-}
-
-/* "37 %, 12 min left: IMAGE on HOST". */
-static void show_progress(const struct verify *v, const char *id, const char *host, double share)
-{
-    char left[32];
-    uint64_t ms = clock_now_ms() - v->size.began_ms;
-    if (isatty(STDERR_FILENO) == 1 && !v->quiet) {
-        clear_line();
-        (void)fprintf(stderr, "%d %%, ", (int)(share * 100));
-        if (ms >= 2000 && share > 0) {
-            format_duration((uint64_t)((1 - share) / share * (double)ms / 1000) + 1, left);
-            (void)fprintf(stderr, "%s left: ", left);
-        }
-        (void)fprintf(stderr, "%s on %.14s", id, host);
-    }
-}
-
-/* The hosts read only what is stored, which is less than the sizes of the images say. So the total
- * follows from the share that is done. */
-static void note_progress(struct verify *v, const char *id, const char *host, int64_t bytes,
-                          double part)
-{
-    double share = share_of(v, part);
-    int64_t done = json_int(v->job, "bytes_done", 0) + bytes;
-    json_set_int(v->job, "bytes_done", done);
-    if (share > 0 && done > 0) {
-        json_set_int(v->job, "bytes_total", (int64_t)((double)done / share));
-    }
-    show_progress(v, id, host, share);
-}
-
-/* The number of damaged or missing chunks. -1: the host could not tell; *why_out has the reason. */
-static int64_t verify_replica(struct cli *cli, struct verify *v, const char *id, const char *host,
-                              bool quick, json_t **why_out)
-{
-    int64_t damaged = 0, next = 0, count = 1;
-    char path[600];
-    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/verify", id);
-    while (next < count && !is_canceled(v)) {
-        json_auto_t *answer = NULL;
-        json_auto_t *body = json_pack("{s:s,s:I,s:b,s:O}", "host", host, "from", (json_int_t)next,
-                                      "quick", quick, "job", v->job);
-        if (!quick) {
-            json_set_int(body, "run", v->run);
-        }
-        int status = connection_try(&cli->conn, "POST", path, body, &answer);
-        v->listed = true;
-        if (status == 200) {
-            damaged += json_int(answer, "bad", 0) + json_int(answer, "gone", 0);
-            next = json_int(answer, "next", 0);
-            count = json_int(answer, "chunks", 0);
-            note_progress(v, id, host, json_int(answer, "bytes", 0),
-                          count > 0 ? (double)next / (double)count : 1);
-        } else {
-            const char *why = connection_trouble(&cli->conn, status, answer);
-            v->canceled = v->canceled || reason_of_reply(status, answer) == REASON_JOB_CANCELED;
-            *why_out = json_string(why);
-            damaged = -1;
-            count = 0;
-        }
-    }
-    return damaged;
-}
+/* --- the images ----------------------------------------------------------------------------- */
 
 /* Whether the image has been deleted for good since it was listed. */
 static bool is_deleted(struct cli *cli, const char *id)
@@ -139,39 +48,13 @@ static bool is_deleted(struct cli *cli, const char *id)
     return connection_try(&cli->conn, "GET", path, NULL, NULL) == 404;
 }
 
-static void note(struct verify *v, const char *id, const char *host, int64_t damaged, json_t *why)
-{
-    json_t *one = json_pack("{s:s,s:s}", "image", id, "host", host);
-    if (why != NULL) {
-        v->unknown = true;
-        json_object_set_new(one, "unknown", why);
-    } else {
-        json_set_int(one, "damaged", damaged);
-    }
-    (void)json_array_append_new(v->found, one);
-}
-
-static bool is_present(const json_t *replica)
-{
-    return strcmp(json_str_or(replica, "state", ""), "present") == 0;
-}
-
-static size_t count_present(const json_t *replicas)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < json_array_size(replicas); i++) {
-        count += is_present(json_array_get(replicas, i));
-    }
-    return count;
-}
-
 /* Comes before all others, for the time left. */
 static int add_size(struct cli *cli, const json_t *image, void *arg)
 {
     struct verify *v = arg;
     (void)cli;
     if (v->after == NULL) {
-        v->size.all += (double)json_int(image, "size", 0);
+        v->job.all_bytes += (double)json_int(image, "size", 0);
     } else if (strcmp(v->after, json_str_or(image, "id", "")) == 0) {
         v->after = NULL;
     }
@@ -181,18 +64,18 @@ static int add_size(struct cli *cli, const json_t *image, void *arg)
 /* A mark of damage comes from a host's report, which outlasts a repair by a moment. And a host
  * outside the placement may have the only replica. So this reads those before an image is given
  * up. */
-static bool find_whole(struct cli *cli, struct verify *v, const char *id, const json_t *about)
+static bool find_whole(struct verify *v, const char *id, const json_t *about)
 {
     const json_t *lists[] = {json_arr(about, "replicas"), json_arr(about, "other_replicas")};
     for (size_t n = 0; n < array_len(lists); n++) {
         for (size_t i = 0; i < json_array_size(lists[n]); i++) {
             const json_t *replica = json_array_get(lists[n], i);
             const char *host = json_str_or(replica, "host", "");
-            json_auto_t *why = NULL;
-            bool unread = json_bool(replica, "damaged", false) || (n > 0 && is_present(replica));
+            bool unread =
+                json_bool(replica, "damaged", false) || (n > 0 && verify_job_is_present(replica));
             if (unread && strcmp(json_str_or(replica, "host_state", ""), "down") != 0 &&
-                verify_replica(cli, v, id, host, true, &why) == 0 &&
-                (v->quick || verify_replica(cli, v, id, host, false, &why) == 0)) {
+                verify_job_read_replica(&v->job, id, host, true) == 0 &&
+                (v->job.quick || verify_job_read_replica(&v->job, id, host, false) == 0)) {
                 return true;
             }
         }
@@ -201,14 +84,15 @@ static bool find_whole(struct cli *cli, struct verify *v, const char *id, const 
 }
 
 /* Judges an image of which no whole replica was seen so far. False: that was canceled. */
-static bool judge_image(struct cli *cli, struct verify *v, const char *id, const json_t *about)
+static bool judge_doubtful(struct verify *v, const char *id, const struct verify_result *result)
 {
+    const json_t *about = result->about;
     const char *cause = json_str(about, "unavailable");
-    if (cause == NULL && v->size.replicas > 0) {
+    if (cause == NULL && json_array_size(result->replicas) > 0) {
         return true; /* its replicas are in `found` */
     }
-    bool whole = find_whole(cli, v, id, about);
-    if (is_canceled(v)) {
+    bool whole = find_whole(v, id, about);
+    if (verify_job_is_canceled(&v->job)) {
         return false;
     }
     if (whole) {
@@ -223,61 +107,93 @@ static bool judge_image(struct cli *cli, struct verify *v, const char *id, const
     return true;
 }
 
-static int verify_image(struct cli *cli, const json_t *image, void *arg)
+static int judge_image(struct cli *cli, struct verify *v, const char *id,
+                       const struct verify_result *result)
 {
-    struct verify *v = arg;
-    const char *id = json_str_or(image, "id", "");
-    char path[600];
-    json_auto_t *answer = NULL;
-    json_t *replica;
-    size_t i, present = 0;
-    v->size.image = (double)json_int(image, "size", 0);
-    if (v->after != NULL) {
-        v->after = strcmp(v->after, id) == 0 ? NULL : v->after;
-        return CLI_OK;
-    }
-    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
-    if (connection_try(&cli->conn, "GET", path, NULL, &answer) != 200) {
-        json_decref(answer);
-        answer = NULL;
-        int rv = is_deleted(cli, id) ? CLI_OK : cli_call(cli, "GET", path, NULL, &answer);
-        if (rv != CLI_OK || answer == NULL) {
-            return rv;
-        }
-    }
-    v->size.replicas = count_present(json_arr(answer, "replicas"));
-    json_array_foreach(json_arr(answer, "replicas"), i, replica)
-    {
-        const char *host = json_str_or(replica, "host", "");
-        json_t *why = NULL;
-        if (!is_present(replica)) {
-            continue; /* it is being made */
-        }
-        v->size.replica = present++;
-        int64_t damaged = verify_replica(cli, v, id, host, v->quick, &why);
-        if (is_canceled(v)) {
-            json_decref(why);
-            return CLI_FAILED;
-        }
-        if (damaged != 0 && is_deleted(cli, id)) {
-            json_decref(why);
+    for (size_t i = 0; i < json_array_size(result->replicas); i++) {
+        json_t *one = json_array_get(result->replicas, i);
+        bool is_whole = json_int(one, "damaged", -1) == 0;
+        if (!is_whole && is_deleted(cli, id)) {
             return CLI_OK;
         }
         v->replicas++;
-        if (damaged != 0) {
-            note(v, id, host, damaged, why);
-        } else {
+        v->unknown = v->unknown || json_object_get(one, "unknown") != NULL;
+        if (is_whole) {
             json_set_bool(v->whole, id, true);
+        } else {
+            (void)json_array_append(v->found, one);
         }
     }
-    if (!json_bool(v->whole, id, false) && !judge_image(cli, v, id, answer)) {
+    if (!json_bool(v->whole, id, false) && !judge_doubtful(v, id, result)) {
         return CLI_FAILED;
     }
     v->images++;
-    v->size.ended += v->size.image;
-    v->size.image = 0;
     (void)str_copy(v->last, sizeof(v->last), id);
     return CLI_OK;
+}
+
+/* Asks once more for the replicas of an image, and says why that fails. */
+static int read_again(struct cli *cli, struct verify *v, const json_t *image,
+                      struct verify_result *result)
+{
+    char path[600];
+    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", json_str_or(image, "id", ""));
+    int rv = cli_call(cli, "GET", path, NULL, &result->about);
+    if (rv == CLI_OK) {
+        verify_job_read_image(&v->job, image, result);
+    }
+    return rv;
+}
+
+static int take_result(struct cli *cli, struct verify *v, const json_t *image,
+                       struct verify_result *result)
+{
+    const char *id = json_str_or(image, "id", "");
+    if (result->about == NULL && !verify_job_is_canceled(&v->job)) {
+        if (is_deleted(cli, id)) {
+            return CLI_OK;
+        }
+        int rv = read_again(cli, v, image, result);
+        if (rv != CLI_OK) {
+            return rv;
+        }
+    }
+    return result->complete ? judge_image(cli, v, id, result) : CLI_FAILED;
+}
+
+/* The results count in the order of the list, so that --after skips nothing that was not read. */
+static int verify_group(struct cli *cli, struct verify *v)
+{
+    struct verify_result results[GROUP_MAX] = {0};
+    int rv = CLI_OK;
+    verify_job_read_images(&v->job, v->group, results);
+    for (size_t n = 0; n < json_array_size(v->group); n++) {
+        if (rv == CLI_OK) {
+            rv = take_result(cli, v, json_array_get(v->group, n), &results[n]);
+        }
+        verify_job_free_result(&results[n]);
+    }
+    (void)json_array_clear(v->group);
+    return rv;
+}
+
+/* A small image waits for others, so verify_group must follow the last one. */
+static int verify_image(struct cli *cli, const json_t *image, void *arg)
+{
+    struct verify *v = arg;
+    if (v->after != NULL) {
+        v->after = strcmp(v->after, json_str_or(image, "id", "")) == 0 ? NULL : v->after;
+        return CLI_OK;
+    }
+    bool is_large = json_int(image, "size", 0) > SMALL_BYTES;
+    int rv = is_large ? verify_group(cli, v) : CLI_OK;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    if (json_array_append_new(v->group, json_deep_copy(image)) != 0) {
+        tsr_out_of_memory();
+    }
+    return is_large || json_array_size(v->group) == GROUP_MAX ? verify_group(cli, v) : CLI_OK;
 }
 
 /* --- the end -------------------------------------------------------------------------------- */
@@ -319,12 +235,11 @@ static struct damage look_again(struct cli *cli, struct verify *v)
     struct damage left = {0};
     for (size_t i = 0; i < json_array_size(v->found); i++) {
         json_t *one = json_array_get(v->found, i);
-        json_auto_t *why = NULL;
         if (json_str(one, "unknown") != NULL || json_bool(one, "healed", false)) {
             continue;
         }
         const char *id = json_str_or(one, "image", "");
-        int64_t damaged = verify_replica(cli, v, id, json_str_or(one, "host", ""), true, &why);
+        int64_t damaged = verify_job_read_replica(&v->job, id, json_str_or(one, "host", ""), true);
         bool healed = damaged == 0;
         if (!healed && is_deleted(cli, id)) {
             (void)json_array_remove(v->found, i--);
@@ -359,7 +274,7 @@ static unsigned wait_healed(struct cli *cli, struct verify *v)
         left = look_again(cli, v);
         progress_ms = left.chunks < before ? clock_now_ms() : progress_ms;
     }
-    clear_line();
+    verify_job_clear_line();
     return left.replicas;
 }
 
@@ -492,14 +407,17 @@ static int verify_all(struct cli *cli, struct verify *v)
     if (rv == CLI_OK) {
         rv = each_image(cli, verify_image, v);
     }
+    if (rv == CLI_OK) {
+        rv = verify_group(cli, v);
+    }
     if (rv == CLI_OK && v->after != NULL) {
         (void)fprintf(stderr, "tessera: there is no image %s to continue after\n", after);
         return CLI_REFUSED;
     }
     if (rv != CLI_OK && (v->last[0] != '\0' || after != NULL)) {
-        clear_line();
+        verify_job_clear_line();
         (void)fprintf(stderr, "tessera: to continue: tessera image verify --all%s --after %s\n",
-                      v->quick ? " --quick" : "", v->last[0] != '\0' ? v->last : after);
+                      v->job.quick ? " --quick" : "", v->last[0] != '\0' ? v->last : after);
     }
     return rv;
 }
@@ -528,35 +446,17 @@ static int verify_some(struct cli *cli, struct verify *v)
         }
         rv = verify_image(cli, image, v);
     }
-    return rv;
-}
-
-static json_t *new_job(uint32_t number, bool all)
-{
-    char id[24];
-    (void)snprintf(id, sizeof(id), "verify-%08x", (unsigned)number);
-    return json_pack("{s:s,s:s,s:s*}", "id", id, "kind", "verify", "subject",
-                     all ? "all images" : NULL);
-}
-
-/* Otherwise it would be listed until it has been silent for some seconds. */
-static void end_job(struct cli *cli, const struct verify *v)
-{
-    char path[64];
-    (void)snprintf(path, sizeof(path), "/v1/jobs/%.24s", json_str_or(v->job, "id", ""));
-    (void)connection_try(&cli->conn, "DELETE", path, NULL, NULL);
+    return rv == CLI_OK ? verify_group(cli, v) : rv;
 }
 
 int cmd_image_verify(struct cli *cli)
 {
-    struct verify v = {.quick = cli_flag(cli, "--quick"),
-                       .quiet = cli->quiet,
-                       .after = cli_option(cli, "--after"),
-                       .size.began_ms = clock_now_ms()};
-    bool all = cli_flag(cli, "--all");
+    struct verify v = {.after = cli_option(cli, "--after")};
+    bool all = cli_flag(cli, "--all"), quick = cli_flag(cli, "--quick");
     if (all == (cli->argc > 0) || cli_needs(v.after != NULL && !all, "--after", "--all")) {
         return CLI_USAGE;
     }
+    connection_keep_open(&cli->conn);
     int rv = cli_connect(cli);
     if (rv != CLI_OK) {
         return rv;
@@ -565,16 +465,16 @@ int cmd_image_verify(struct cli *cli)
     v.missing = json_array();
     v.whole = json_object();
     v.unavailable = json_object();
-    tsr_assert(getrandom(&v.run, sizeof(v.run), 0) == sizeof(v.run));
-    v.job = new_job(v.run, all);
+    v.group = json_array();
+    verify_job_begin(&v.job, cli, all, quick);
     rv = all ? verify_all(cli, &v) : verify_some(cli, &v);
-    bool canceled = is_canceled(&v), some = canceled && v.images > 0; /* tell what was found */
+    bool canceled = verify_job_is_canceled(&v.job),
+         some = canceled && v.images > 0; /* tell what was found */
     if (canceled) {
         (void)fputs("tessera: the verification ended early, as it was canceled\n", stderr);
     }
     if (rv == CLI_OK || some) {
-        v.canceled = false;
-        v.ends = true;
+        verify_job_ignore_cancel(&v.job);
         unsigned left = wait_healed(cli, &v);
         bool whole = left == 0 && !v.unknown && json_array_size(v.missing) == 0 &&
                      json_object_size(v.unavailable) == 0;
@@ -589,13 +489,11 @@ int cmd_image_verify(struct cli *cli)
             tell_lost(&v);
         }
     }
-    if (v.listed) {
-        end_job(cli, &v);
-    }
+    verify_job_end(&v.job);
     json_decref(v.found);
     json_decref(v.missing);
     json_decref(v.whole);
     json_decref(v.unavailable);
-    json_decref(v.job);
+    json_decref(v.group);
     return rv;
 }

@@ -132,7 +132,7 @@ static void attempt(struct download *d)
 {
     char url[SOURCE_URL + 300];
     const char *headers[2 + HTTP_RESUME_HEADERS];
-    struct http_client_request req = {0};
+    struct http_client_request req = {.session = d->conn->session};
     struct http_client_reply reply = {0};
     struct err err = {0};
     d->sink = sink_open(d->fd, d->leaves_holes ? d->body.got : SINK_STREAM, &d->sum);
@@ -156,6 +156,7 @@ static void attempt(struct download *d)
     req.stop = is_silent;
     req.arg = d;
     int rv = transfer(d, &req, &reply, &err);
+    connection_close(d->conn); /* it would be idle for hours while another host sends the data */
     d->error = sink_close(d->sink);
     http_resume_end(&d->body, rv);
     if (rv == TSR_ECANCELED) {

@@ -1,0 +1,122 @@
+"""Commands that only read make their calls on one connection, and `image verify` reads several small images at once."""
+import collections
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import threading
+
+import lib
+from lib import mirrors
+from lib.data_files import CHUNK, files, flip
+from lib.token_door import Door
+
+AT_ONCE, SMALL = 8, 20
+
+
+class Watcher(Door):
+    """Counts connections, and notes which images are read together. `before_read(image)` runs before a host is asked to read one."""
+
+    def __init__(self, cluster, before_read=lambda image: None):
+        self.connections, self.before_read = 0, before_read
+        self.reading, self.companies, self.reads = set(), [], collections.Counter()
+        super().__init__(cluster, "never")
+
+    def process_request(self, *request):
+        self.connections += 1
+        super().process_request(*request)
+
+    def answer(self, method, path, body, headers):
+        read = re.fullmatch(r"/v1/images/(.*)/verify", path)
+        if not read:  # the door collects each reply, and a download would ask again if that had compressed records
+            return super().answer(method, path, body, {name: value for name, value in headers.items() if name != "X-Tessera-Encoding"})
+        with self.lock:
+            self.reading.add(read[1])
+            self.companies.append(set(self.reading))
+        self.before_read(read[1])
+        reply = super().answer(method, path, body, headers)
+        with self.lock:
+            self.reading.remove(read[1])
+            self.reads[read[1]] += 1
+        return reply
+
+    def start(self, *words):
+        return subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--url", self.url, *words], cwd=self.cluster.dir, text=True,
+                                env=self.cluster.environment("host1", OS_AUTH_URL=f"{self.url}/identity/v3"),
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def run(self, *words):
+        """(exit code, output, errors)"""
+        process = self.start(*words)
+        out, err = process.communicate(timeout=200)
+        return process.returncode, out, err
+
+
+def one_connection(cluster, results, image, data):
+    for words in (("download", image, "--file", "got"), ("export", image, "exported"), ("inspect", "--all")):
+        with Watcher(cluster) as watcher:
+            code, _, err = watcher.run("image", *words)
+        results.check(f"image {words[0]} succeeds", code == 0, err)
+        results.equal("on one connection, with its login", watcher.connections, 1)
+    for name in ("got", "exported/data"):
+        results.check(f"{name} has the data", pathlib.Path(cluster.dir, name).read_bytes() == data)
+
+
+def several_at_once(cluster, results, listed, large):
+    together = threading.Event()
+
+    def wait_for_company(_):
+        if len(watcher.reading) == AT_ONCE or not together.wait(30):
+            together.set()
+
+    with Watcher(cluster, wait_for_company) as watcher:
+        code, out, err = watcher.run("image", "verify", "--all")
+    results.check("all images are verified", code == 0 and out.startswith(f"{len(listed)} images with {2 * len(listed)} replicas"), out + err)
+    results.equal("each of them on both hosts", [image for image in listed if watcher.reads[image] < 2], [])
+    results.equal("eight small ones at once", max(map(len, watcher.companies)), AT_ONCE)
+    results.equal("the large one alone", {len(company) for company in watcher.companies if large in company}, {1})
+    results.equal("on eight connections", watcher.connections, AT_ONCE)
+
+
+def interrupted(cluster, results, listed):
+    """The third image is still being read when later ones are done."""
+    arrived = threading.Event()
+    with Watcher(cluster, lambda image: image != listed[2] or arrived.wait(60)) as watcher:
+        process = watcher.start("image", "verify", "--all")
+        lib.wait_for(lambda: listed[2] in watcher.reading and all(watcher.reads[image] == 2 for image in listed[:2] + listed[3:6]), 60)
+        process.send_signal(signal.SIGINT)
+        lib.wait_for(lambda: not re.search(r"ShdPnd:\s*0*[1-9a-f]", pathlib.Path(f"/proc/{process.pid}/status").read_text(encoding="ascii")), 60)
+        arrived.set()
+        out, err = process.communicate(timeout=60)
+    results.equal("an interrupted verification fails", process.returncode, 1)
+    results.check("it is continued before the first image that was not read whole", f"--after {listed[1]}\n" in err, err)
+    results.check("and counts only the images up to there", out.startswith("2 images with 4 replicas"), out)
+
+
+def damaged(cluster, results, small):
+    for path in files(cluster, "host2", "chunks"):
+        if os.path.getsize(path) < CHUNK // 2:
+            flip(path, 4711)
+    with Watcher(cluster) as watcher:
+        code, out, err = watcher.run("image", "verify", "--all", "--json")
+    results.check("damage in all small images is healed", code == 0, out + err)
+    results.equal("and each is named, in the order of the list", json.loads(out)["damaged"],
+                  [{"image": image, "host": "host2", "damaged": 1, "healed": True} for image in small])
+
+
+def body(cluster, results):
+    contents = [os.urandom(2 * CHUNK if n == 3 else 50_000) for n in range(SMALL + 1)]
+    with lib.Client(cluster, "host1") as client:
+        images = [mirrors.upload(client, f"image{n}", data) for n, data in enumerate(contents)]
+        listed = [image["id"] for image in client.list()]
+    cluster.settle()
+    one_connection(cluster, results, images[0], contents[0])
+    several_at_once(cluster, results, listed, images[3])
+    interrupted(cluster, results, listed)
+    damaged(cluster, results, [image for image in listed if image != images[3]])
+
+
+if __name__ == "__main__":
+    raise SystemExit(lib.run_test("round_trips", body, hosts=2, settings={"replicas": "2"}))

@@ -29,7 +29,7 @@ def panel_elements(panel: Panel, left: int, top: int, most: float) -> Iterator[s
         x, y = left + NAME_WIDTH, top + 26 + number * ROW_HEIGHT
         median, low, high = (BAR_WIDTH * value / most for value in (bar.median, bar.low, bar.high))
         yield text(left, y + 13, bar.name)
-        yield f'<rect x="{x}" y="{y}" width="{median:.1f}" height="16" fill="{OTHERS if number else OURS}"/>'
+        yield f'<rect x="{x}" y="{y}" width="{median:.1f}" height="16" fill="{OURS if bar.name.startswith(panel.bars[0].name) else OTHERS}"/>'
         yield f'<path d="M{x + low:.1f} {y + 4}v8m0 -4H{x + high:.1f}m0 -4v8" fill="none" stroke="{TEXT}"/>'
         yield text(x + high + 6, y + 13, f"{bar.median:,.0f}")
 

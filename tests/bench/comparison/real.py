@@ -8,7 +8,7 @@ from measure import MIB, Failure, say
 
 from .images import Images
 from .network import OneLinkCluster, Site, place
-from .stores import Glance, Nginx, Peer, Place, Previous, Store, Tessera, enter_own_network
+from .stores import Glance, Nginx, OneHost, Peer, Place, Previous, Store, Tessera, enter_own_network
 from .system import curl, evict
 from .tables import Figures, keep
 from .timing import timed
@@ -50,7 +50,7 @@ class Real:
 
     def transfers(self, way: str, store: Store, client: Sequence[str] = ()) -> None:
         self.versions[store.name] = store.version()
-        profile = self.profile if isinstance(store, Tessera) else None
+        profile = self.profile if store.name == Tessera.name else None
         if isinstance(store, Nginx):
             image = store.serve(self.qcow2)
         else:
@@ -79,9 +79,9 @@ class Real:
             self.transfers("loopback", Tessera(stack, lib.Cluster(hosts=3)))
         for peer in self.peers:
             self.peer_transfers("loopback", peer)
-        if self.peers:
+        for single in (OneHost, Glance) if self.peers else (OneHost,):
             with contextlib.ExitStack() as stack:
-                self.transfers("loopback", Glance(stack))
+                self.transfers("loopback", single(stack))
 
     def over_links(self, mbit: float) -> None:
         with contextlib.ExitStack() as outer:

@@ -8,9 +8,11 @@ from measure import MIB, Failure
 
 from . import chart
 from .real import Real
+from .stores import Glance, OneHost
 
 CHART = "docs/images/performance.svg"
-README_STORES = {"Tessera": "Tessera", "Garage": "Garage without TLS", "MinIO": "MinIO", "Glance": "Glance on one host without TLS"}
+README_STORES = {"Tessera": "Tessera", "Garage": "Garage without TLS", "MinIO": "MinIO", OneHost.name: OneHost.name,
+                 "Glance": "Glance on one host without TLS"}
 
 
 def page_with(path: pathlib.Path, options: str, block: str) -> str:
@@ -34,8 +36,8 @@ class Report:
         return [chart.Bar(name, *values) for name, values in found.items() if values]
 
     def conditions(self) -> list[str]:
-        return [f"The image is a {self.image}, and downloads read it from disk. Glance and nginx have one host, and the others three.",
-                "Clients use TLS, except with Garage and Glance. Glance has its file store, and runs only over loopback.",
+        return [f"The image is a {self.image}, and downloads read it from disk. Glance and nginx have one host, and the others three unless noted.",
+                "Clients use TLS, except with Garage and Glance. Glance has its file store. It and Tessera on one host run only over loopback.",
                 f"The figures are medians of {self.rounds} round{'s' * (self.rounds > 1)}, with the lowest and the highest result.",
                 f"All hosts and the client share {measure.machine()}."]
 
@@ -46,10 +48,17 @@ class Report:
         rows = [["", *(f"{name} {version}" for name, version in self.real.versions.items())], ["---"] * (len(self.real.versions) + 1)]
         rows += [line(f"{transfer} {words}, MB/s", f"{way} {transfer}", "rate", 0)
                  for transfer in ("download", "upload") for way, words in self.ways.items()]
+        if uploads := self.beside_glance():
+            rows.append(["upload over loopback, compared with Glance's rate", *(f"{uploads[name]:.2f}" if name in uploads else "" for name in self.real.versions)])
         rows += [line(f"CPU time of the hosts for each {transfer} over loopback, s/GiB", f"loopback {transfer}", "cpu", 1)
                  for transfer in ("download", "upload")]
         rows.append(line("disk space on all hosts together, MiB", "space", "mib", 0))
         return "\n".join([*self.conditions(), "", *("| " + " | ".join(row) + " |" for row in rows), "", self.cores(), ""])
+
+    def beside_glance(self) -> dict[str, float]:
+        """Empty if Glance has not run."""
+        rates = {bar.name: bar.median for bar in self.bars("loopback upload", "rate")}
+        return {name: rate / rates[Glance.name] for name, rate in rates.items()} if Glance.name in rates else {}
 
     def cores(self) -> str:
         """How many cores a full link keeps busy, if each byte costs what it has cost here."""

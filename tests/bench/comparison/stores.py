@@ -161,6 +161,18 @@ class Tessera(Store):
         self.settle()
 
 
+class OneHost(Tessera):
+    """It keeps one copy, as Glance does."""
+    name = "Tessera on one host"
+    settings = "It has its default settings."
+
+    def __init__(self, stack: contextlib.ExitStack) -> None:
+        super().__init__(stack, lib.Cluster(hosts=1))
+
+    def space(self) -> int:
+        return disk_bytes(self.data_dir(0))
+
+
 class Previous(Tessera):
     name = f"Tessera {releases.PREVIOUS}"
     settings = "It has its default settings."

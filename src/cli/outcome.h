@@ -16,7 +16,7 @@ struct outcome_subject {
  * @answer. Returns the exit code. @subject is NULL for a request that changes nothing. */
 int outcome_tell_failure(const struct cli *cli, const struct outcome_subject *subject, int status,
                          const json_t *answer);
-/* As cli_call, but a failure is told as by outcome_tell_failure. */
+/* Sends a request as cli_call does. If it fails, the message names @subject. */
 int outcome_call(struct cli *cli, const struct outcome_subject *subject, const char *method,
                  const char *path, const json_t *body, json_t **out);
 

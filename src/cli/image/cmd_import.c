@@ -177,6 +177,7 @@ static bool send_in_pieces(struct cli *cli, const json_t *image, const struct im
     }
     p.stall.undone = from->new_id;
     p.sums = exported_take_sums(from->files);
+    p.verified = p.sums.count > 0;
     (void)str_copy(p.image, sizeof(p.image), id);
     enum pieces_found found = pieces_find(&p, image);
     if (found == PIECES_NOT_TAKEN) {

@@ -301,7 +301,8 @@ int send_image(struct cli *cli, const struct upload_options *o, struct source *s
                        .stall = o->stall,
                        .limit = o->run->limit};
     struct piece_sums *brought = s->disk != NULL ? &s->disk->sums : &s->sums;
-    p.verified = s->disk != NULL;
+    p.exported = s->disk != NULL;
+    p.verified = p.exported || s->sums.count > 0;
     p.sums = *brought;
     *brought = (struct piece_sums){0};
     rv = upload(cli, &p, o->run, body, s,

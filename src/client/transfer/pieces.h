@@ -35,6 +35,7 @@ struct pieces {
     struct stall stall;
     struct piece_sums sums;
     bool verified; /* the caller has brought the sums, of bytes that have passed its checks */
+    bool exported; /* it is a disk of an export, whose command names its leftovers itself */
     bool joins;    /* an earlier run has made the image, and perhaps begun its upload */
     int64_t
         offered_chunk_bytes; /* with which the service offers digests by chunks; 0: it does not */

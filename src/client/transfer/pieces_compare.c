@@ -64,6 +64,7 @@ int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes)
         (p->sums.piece_bytes != piece_bytes || p->sums.chunk_bytes != chunk_bytes)) {
         struct piece_sums sums = {0};
         /* New sums stand for verified bytes only if the file still has the old ones. */
+        p->read_twice = p->read_twice && !p->verified;
         p->hash_failed = read_sums(p, piece_bytes, chunk_bytes, &sums) != 0 ||
                          (p->verified && pieces_compare_file(p) != 0);
         piece_sums_free(&p->sums);

@@ -26,7 +26,8 @@ static json_t *wishes_of(const json_t *image)
 
 enum likeness { UNRELATED, SAME_NAME, SAME_WISHES };
 
-/* A user who has left out a wrong option must not get an image that still has its value. */
+/* All fields must be equal, not only the wanted ones. Otherwise a command that is repeated without
+ * a mistaken --tag would finish the image that has the tag. */
 static enum likeness compare_image(struct pieces *p, const char *id, const json_t *wanted)
 {
     char path[128];
@@ -102,8 +103,7 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
         }
         (void)str_copy(other, sizeof(other), into);
     }
-    /* The command for an export names its own leftovers. */
-    if (other[0] != '\0' && !p->hash_failed && p->image[0] == '\0' && !p->verified) {
+    if (other[0] != '\0' && !p->hash_failed && p->image[0] == '\0' && !p->exported) {
         tell_other(other);
     }
     return false;

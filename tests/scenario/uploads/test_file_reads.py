@@ -6,7 +6,8 @@ import pathlib
 import subprocess
 
 import lib
-from lib import gated_command, machines
+from lib import gated_command, machines, remedy
+from lib.request_gate import RequestGate
 
 MIB = 1 << 20
 
@@ -68,5 +69,27 @@ def changed_while_sent(site, results):
         results.check("and no image was active meanwhile", " image.uploaded " not in host.log())
 
 
+def changed_before_other_sums(site, results):
+    """An unfinished upload of that name has another kind of digests, so the command hashes the file again after it has checked it."""
+    def change():
+        before = path.stat()
+        with path.open("r+b") as file:
+            file.write(b"other")
+        os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
+        return True
+
+    host = site.machine().start(OPENSSL_ia32cap=":~0x20000000")  # without SHA instructions, it offers digests by chunks
+    host.must("cluster", "init")
+    data, path = os.urandom(MIB) * 40, pathlib.Path(site.dir, "disk")
+    path.write_bytes(data)
+    earlier = host.call("POST", "/v2/images", {"name": "disk", "disk_format": "raw", "container_format": "bare"}).json()["id"]
+    assert host.call("POST", "/v1/uploads?fingerprint=" + "0" * 64, {"image": earlier, "size": len(data)}).status == 201
+    gate = RequestGate(os.path.join(site.dir, "gate"), host.socket)
+    gate.at(f"GET /v2/images/{earlier}", change)
+    done = remedy.tessera("image", "upload", str(path), "--name", "disk", "--sha256", hashlib.sha256(data).hexdigest(), socket=gate.path)
+    results.check("the upload fails, and says why", gate.struck.is_set() and done.returncode == 1 and "changed while it was" in done.stderr, str(done))
+    results.equal("no image has the unchecked bytes", host.call("GET", "/v2/images?status=active").json()["images"], [])
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("file_reads", whole_and_in_pieces, changed_while_sent))
+    raise SystemExit(machines.run("file_reads", whole_and_in_pieces, changed_while_sent, changed_before_other_sums))

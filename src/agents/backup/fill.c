@@ -36,7 +36,7 @@ struct image {
     struct site_link *link;
     struct fill_attempt attempt;
     bool alone;
-    bool has_data, unserved;
+    bool ended, has_data, unserved;
     struct err err; /* why it is unserved, or why the cluster could not be asked */
 };
 
@@ -48,7 +48,8 @@ struct fill {
     bool last;      /* this round only looks */
     json_t *listed; /* the images of this round, by id */
     struct image *images;
-    json_t *unserved; /* of this round */
+    json_t *unserved, *unchecked; /* of this round */
+    bool counted;                 /* a round has listed all images */
     int64_t with_data;
     int64_t deleted; /* those of `with_data` that can only be undeleted */
     struct batch batch;
@@ -209,7 +210,7 @@ static enum batch_result send_image(struct image *i, const char *manifest)
                              .arg = i};
     enum fill_sent outcome = fill_send(&send);
     i->err = send.err;
-    if (outcome == FILL_NO_ANSWER) {
+    if (outcome == FILL_NO_ANSWER || (outcome != FILL_STORED && interrupt_came())) {
         return stop(i, TSR_EUNAVAILABLE);
     }
     if (outcome == FILL_NO_ROOM && !i->alone) {
@@ -264,6 +265,7 @@ static enum batch_result work(void *arg, struct batch_item item)
     i->alone = item.alone;
     enum batch_result result = fill_image(i);
     bool ended = result == BATCH_DONE || item.alone;
+    i->ended = ended && result != BATCH_STOP;
     note_progress(i, ended ? i->size : 0);
     (void)atomic_fetch_sub(&f->images_left, ended);
     return result;
@@ -314,14 +316,16 @@ static int list_deleted(struct fill *f)
 
 static void count_image(struct fill *f, const struct image *i)
 {
-    const char *cause = i->err.msg;
-    f->with_data += i->has_data;
-    f->deleted += i->has_data && json_bool(i->listed, "deleted", false);
-    if (i->unserved) {
+    const char *cause =
+        i->ended ? i->err.msg : "the command was interrupted, so its state is unknown";
+    bool counts = i->has_data || !i->ended;
+    f->with_data += counts;
+    f->deleted += counts && json_bool(i->listed, "deleted", false);
+    if (i->unserved || !i->ended) {
         json_t *entry = json_pack("{s:s,s:s?}", "id", i->id, "name", json_str(i->listed, "name"));
         json_set_str(entry, "cause",
                      utf8_valid(cause, strlen(cause)) ? cause : "its backup cannot be read");
-        json_array_append_new(f->unserved, entry);
+        json_array_append_new(i->ended ? f->unserved : f->unchecked, entry);
     }
 }
 
@@ -343,6 +347,9 @@ static int fill_listed(struct fill *f, const json_t *before)
                                                         "no running host has kept its data")};
     }
     batch_run(&f->batch);
+    (void)json_array_clear(f->unserved);
+    f->with_data = f->deleted = 0;
+    f->counted = true;
     for (size_t n = 0; n < f->batch.count; n++) {
         count_image(f, &f->images[n]);
     }
@@ -354,10 +361,8 @@ static int run_round(struct fill *f)
 {
     json_auto_t *before = f->listed;
     f->listed = tsr_need(json_object());
-    (void)json_array_clear(f->unserved);
     f->sent = f->busy = false;
     tsr_assert(getrandom(&f->run, sizeof(f->run), 0) == sizeof(f->run));
-    f->with_data = f->deleted = 0;
     atomic_store(&f->images_left, 0);
     atomic_store(&f->bytes_left, 0);
     int rv = list_deleted(f);
@@ -436,6 +441,7 @@ static struct fill_result make_result(const struct fill *f)
                                 .deleted = f->deleted,
                                 .bytes = bytes,
                                 .unserved = json_incref(f->unserved),
+                                .unchecked = json_incref(f->unchecked),
                                 .no_room = f->no_room,
                                 .lacks_data = f->lacks_data};
 }
@@ -446,7 +452,7 @@ int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
     struct fill f = {
         .dir = dir, .quick = quick, .turns = TURNS_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
     json_auto_t *hashed = json_object(), *hopeless = json_object(), *filled = json_object();
-    json_auto_t *unserved = json_array();
+    json_auto_t *unserved = json_array(), *unchecked = json_array();
     for (unsigned n = 0; n < BATCH_IMAGES; n++) {
         f.links[n] = site_link_new(cluster);
     }
@@ -456,10 +462,14 @@ int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
     f.hopeless = hopeless;
     f.filled = filled;
     f.unserved = unserved;
+    f.unchecked = unchecked;
     int rv = run_rounds(&f);
     observer_work_end(&f.progress);
     if (rv == 0 && json_array_size(f.unserved) == 0) {
         await_status(&f);
+    }
+    if (interrupt_came() && f.counted) {
+        rv = 0;
     }
     if (rv == 0) {
         *out = make_result(&f);

@@ -10,15 +10,16 @@ struct fill_result {
     int64_t images;  /* all that have data */
     int64_t deleted; /* those of them that can only be undeleted */
     int64_t bytes;   /* came from the backup */
-    /* [{id, name, cause}], a new reference. Each other image had a whole replica on a running host
-     * after the last one was sent. */
+    /* [{id, name, cause}], a new reference. Unless a signal has come, each other image had a whole
+     * replica on a running host after the last one was sent. */
     json_t *unserved;
-    bool no_room;    /* an image did not fit */
-    bool lacks_data; /* the directory lacks data of an image */
+    json_t *unchecked; /* the same for those that a signal has kept it from checking or filling */
+    bool no_room;      /* an image did not fit */
+    bool lacks_data;   /* the directory lacks data of an image */
 };
 
 /* @quick: replicas that were there before are not hashed. It fails, and leaves *out alone, only if
- * the cluster cannot be asked. */
+ * the cluster cannot be asked, or a signal comes before it knows all images. */
 int fill_run(struct site *cluster, const struct backup_dir *dir, bool quick,
              struct fill_result *out, struct err *err);
 

@@ -27,6 +27,7 @@ static void print_result(const struct cli *cli, const struct backup_dir *dir,
 {
     char name[256], images[COUNT_TEXT], size[32];
     size_t unserved = json_array_size(r->unserved), all = (size_t)r->images;
+    size_t unchecked = json_array_size(r->unchecked);
     (void)fflush(stdout);
     for (size_t i = 0; i < unserved; i++) {
         const json_t *image = json_array_get(r->unserved, i);
@@ -54,8 +55,11 @@ static void print_result(const struct cli *cli, const struct backup_dir *dir,
     if (!cli->json && !cli->quiet) {
         format_bytes(r->bytes, size);
         (void)printf("%s came from the backup, and %zu of %s can be served.\n", size,
-                     all - unserved, str_count(images, (int64_t)all, "image"));
-        if (r->deleted > 0) {
+                     all - unserved - unchecked, str_count(images, (int64_t)all, "image"));
+        if (unchecked > 0) {
+            (void)printf("The state of %s is unknown.\n",
+                         str_count(images, (int64_t)unchecked, "image"));
+        } else if (r->deleted > 0) {
             (void)printf("That count includes %s, which can be undeleted.\n",
                          str_count(images, r->deleted, "deleted image"));
         }
@@ -81,6 +85,8 @@ int cmd_backup_fill_from(struct cli *cli, const struct backup_dir *dir, bool qui
         return cli_exit_code(rv) == CLI_REFUSED ? CLI_REFUSED : CLI_UNAVAILABLE;
     }
     print_result(cli, dir, &r);
+    (void)json_array_extend(r.unserved, r.unchecked); /* scripts trust all other images */
+    json_decref(r.unchecked);
     *json_out = tsr_need(json_pack("{s:I,s:I,s:o}", "images", (json_int_t)r.images, "bytes",
                                    (json_int_t)r.bytes, "unserved", r.unserved));
     return json_array_size(r.unserved) == 0 ? CLI_OK : CLI_FAILED;
@@ -100,13 +106,20 @@ int cmd_backup_fill(struct cli *cli)
     }
     json_auto_t *result = NULL;
     int rv = cli_connect(cli);
-    if (rv == CLI_OK) {
-        warn_if_foreign(cli, &dir);
-        interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
-        rv = cmd_backup_fill_from(cli, &dir, quick, &result);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    warn_if_foreign(cli, &dir);
+    interrupt_say("\ntessera: interrupted. Run the same command again to continue\n");
+    interrupt_hold();
+    rv = cmd_backup_fill_from(cli, &dir, quick, &result);
+    if (result == NULL && interrupt_came()) { /* it has not even listed the images */
+        result = tsr_need(json_pack("{s:n,s:i,s:n}", "images", "bytes", 0, "unserved"));
     }
     if (result != NULL && cli->json) {
         print_json(result);
     }
+    (void)fflush(stdout);
+    interrupt_release();
     return rv;
 }

@@ -141,7 +141,12 @@ def drill(results, cluster):
         result = json.loads(output)
         results.equal(f"after {number.name} in its fill, a restore prints its JSON without data", (code, result["drill"], result["data"], "interrupted" in said), (-number, True, None, True))
     code, output, said = interrupted(cluster, signal.SIGTERM, b"GET /v1/deleted-images", "backup", "fill", backup, "--json")
-    results.equal("an interrupted fill vouches for no image", (code, output, "interrupted" in said), (-signal.SIGTERM, "", True))
+    results.equal("an interrupted fill vouches for no image", (code, json.loads(output), "interrupted" in said),
+                  (-signal.SIGTERM, {"images": None, "bytes": 0, "unserved": None}, True))
+    image = cluster.tessera("host1", "image", "list")[0]["id"]
+    code, output, said = interrupted(cluster, signal.SIGINT, f"POST /v1/images/{image}/verify".encode(), "backup", "fill", backup, "--json")
+    causes = {entry["id"]: entry["cause"] for entry in json.loads(output)["unserved"]}
+    results.check("a later signal leaves the unchecked images among the unserved", code == -signal.SIGINT and "interrupted" in causes.get(image, ""), output + said)
     results.equal("the same restore then finishes", remedy.on(cluster, "host1", "restore", backup, "--drill").returncode, 0)
     done = remedy.tessera("host", "reset", socket=cluster.host("host1")["admin_socket"])
     results.check("the reset of a drill needs a yes, and advises no backup", done.returncode == 3 and "ends the drill" in done.stderr and "backup" not in done.stderr.replace(cluster.dir, ""), str(done))

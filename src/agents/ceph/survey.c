@@ -244,6 +244,20 @@ int ceph_survey_take(struct ceph_survey *s, struct connection *conn, const struc
     return rv;
 }
 
+int ceph_survey_recount(struct ceph_survey *s, struct connection *conn)
+{
+    json_auto_t *strays = json_incref(json_object_get(s->facts, "strays"));
+    s->count = 0;
+    int rv = ceph_catalog_read(conn, &s->catalog, NULL);
+    if (rv == 0) {
+        json_decref(s->names); /* the listing is older than the entries */
+        s->names = NULL;
+        consider_all(s);
+        (void)json_object_set(s->facts, "strays", strays);
+    }
+    return rv;
+}
+
 void ceph_survey_free(struct ceph_survey *s)
 {
     ceph_catalog_free(&s->catalog);

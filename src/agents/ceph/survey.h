@@ -44,6 +44,9 @@ struct ceph_survey {
  * There are no tasks after a failure. */
 int ceph_survey_take(struct ceph_survey *s, struct connection *conn, const struct ceph_rbd *r,
                      struct err *err);
+/* Brings the facts up to date with the cluster's entries, without asking Ceph. No work may be
+ * planned from the survey afterwards. */
+int ceph_survey_recount(struct ceph_survey *s, struct connection *conn);
 void ceph_survey_free(struct ceph_survey *s);
 
 #endif

@@ -150,6 +150,11 @@ static void judge(struct ceph_workers *workers, const struct ceph_job *job, int 
                                        [CEPH_SWEEP] = "this unfinished copy has left the pool"};
     bool waits = rv == TSR_EBUSY && job->action >= CEPH_REMOVE;
     m->stage = TRIED;
+    if (rv != 0 && interrupt_came()) { /* Ctrl-C also ends rbd, so the cause may be another one */
+        observer_problem("%s: its outcome is unknown, because the command was interrupted",
+                         job->name);
+        return;
+    }
     if (rv == TSR_ECANCELED) {
         return;
     }

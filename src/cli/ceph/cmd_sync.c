@@ -37,7 +37,7 @@ struct sync {
     char pool[UUID_TEXT + 1 + CEPH_NAME];
     struct err trouble; /* why no work can begin; code 0: it can */
     bool outdated;      /* a job has ended since the survey */
-    bool had_turn;
+    bool had_turn, interrupted;
     bool taking_over;   /* the admin endpoint is on its way to this host */
     uint64_t lapsed_ms; /* since when it is not this host's turn; 0: it is */
     uint64_t next_look_ms, next_audit_ms, listed_ms, verified_ms, reported_ms;
@@ -320,9 +320,7 @@ static int watch(struct sync *s)
         report(s, false);
         await_news(s, &o);
     }
-    if (s->cli->json) {
-        print_facts(s);
-    }
+    s->interrupted = true;
     return CLI_OK;
 }
 
@@ -361,12 +359,25 @@ static int pass(struct sync *s)
         report(s, false);
         await_news(s, &o);
     }
+    s->interrupted = true;
+    return CLI_FAILED;
+}
+
+/* Call it when the workers have ended, so that the counts include all that they have finished. */
+static void tell_interruption(struct sync *s, bool for_ever)
+{
     if (s->cli->json) {
+        s->cli->conn.look = NULL;
+        if (s->facts != NULL && ceph_survey_recount(&s->survey, &s->cli->conn) == 0) {
+            json_decref(s->facts);
+            s->facts = json_incref(s->survey.facts);
+        }
         print_facts(s);
     }
-    (void)fputs("tessera: interrupted, so the pool may lack copies. The next run continues\n",
-                stderr);
-    return CLI_FAILED;
+    if (!for_ever) {
+        (void)fputs("tessera: interrupted, so the pool may lack copies. The next run continues\n",
+                    stderr);
+    }
 }
 
 int cmd_ceph_sync(struct cli *cli)
@@ -388,6 +399,9 @@ int cmd_ceph_sync(struct cli *cli)
         s.workers = ceph_workers_new(&cli->conn, for_ever);
         rv = for_ever ? watch(&s) : pass(&s);
         ceph_workers_free(s.workers);
+    }
+    if (s.interrupted) {
+        tell_interruption(&s, for_ever);
     }
     ceph_survey_free(&s.survey);
     json_decref(s.facts);

@@ -130,6 +130,24 @@ def half_removed(story, results, command, pool):
                   and "rbd_header" not in story.ceph.must("rados", "-p", "images", "ls"))
 
 
+def interrupted(_, results, command, pool):
+    images = [command.upload(data_of(60 + n)) for n in range(3)]
+    command.trap("import*", HOLD)
+    before = len(command.said()) if (command.dir / "said").exists() else 0
+    process = command.start("--json")
+    command.await_file("held")
+    lib.wait_for(lambda: [command.state(image) for image in images].count("ready") == 2, 120)
+    process.terminate()
+    process.wait(60)
+    said = command.said()[before:]
+    facts = json.loads(said[said.index("{"):said.rindex("}") + 1])
+    results.equal("after SIGTERM, the JSON counts the copies that were finished", (facts["ready"], facts["waiting"]), (2, 1))
+    results.check("and the one that was cut off is named", all(f"{image}: its outcome is unknown" in said for image in images if command.state(image) != "ready"), said)
+    command.release()
+    command.delete(*images)
+    assert settles(command, pool, set())
+
+
 def two_commands(story, results, command, pool):
     datas = [data_of(20 + n) for n in range(12)]
     images = [command.upload(data) for data in datas[:9]] + [story.post(data) for data in datas[9:]]
@@ -331,5 +349,5 @@ def full(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(ceph_story.run("ceph faults", kills, half_done, half_removed, two_commands, backs_off, outages)
+    raise SystemExit(ceph_story.run("ceph faults", kills, half_done, half_removed, interrupted, two_commands, backs_off, outages)
                      | (0 if real_ceph.unavailable() else machines.run("ceph faults of clusters", moving_endpoint, restores, split, full)))

@@ -1,17 +1,19 @@
 #include "tessera/client/interrupt.h"
 
 #include <signal.h>
-#include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 
 static const int numbers[] = {SIGINT, SIGTERM, SIGHUP};
 
 static struct sigaction before_hold[array_len(numbers)], pipe_before_hold;
 static volatile sig_atomic_t came; /* the signal, or 0 */
 static const char *farewell;
+static char *volatile last_result;
 
 static void note(int number)
 {
@@ -20,6 +22,10 @@ static void note(int number)
 
 static void say(int number)
 {
+    if (last_result != NULL) {
+        (void)!write(STDOUT_FILENO, last_result, strlen(last_result));
+        (void)!write(STDOUT_FILENO, "\n", 1);
+    }
     (void)!write(STDERR_FILENO, farewell, strlen(farewell));
     (void)signal(number, SIG_DFL);
     (void)raise(number);
@@ -58,6 +64,13 @@ void interrupt_say(const char *hint)
 {
     farewell = hint;
     handle(say, 0);
+}
+
+void interrupt_print(const char *result)
+{
+    char *before = last_result;
+    last_result = result != NULL ? tsr_need(strdup(result)) : NULL;
+    free(before);
 }
 
 void interrupt_hold(void)

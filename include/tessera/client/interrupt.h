@@ -15,6 +15,9 @@ bool interrupt_stops(void *arg);
 /* From now on such a signal prints @hint before it ends the command: how to continue, or that the
  * work goes on in the cluster. */
 void interrupt_say(const char *hint);
+/* Before the hint, the signal then writes a copy of @result to standard output, as one or more
+ * lines. NULL ends that. Only for a command with one thread. */
+void interrupt_print(const char *result);
 
 /* Between these two calls such a signal only makes interrupt_came true, so that the caller can end
  * its step and report it. interrupt_release then lets the signal do what it would have done. A

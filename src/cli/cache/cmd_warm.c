@@ -86,7 +86,7 @@ static int await_caches(struct cli *cli, json_t **order)
 {
     char path[128];
     (void)snprintf(path, sizeof(path), "/v1/cache-orders/%.80s", json_str_or(*order, "id", ""));
-    interrupt_say("The caches continue. Run the same command to wait again.");
+    interrupt_say("\nThe caches continue. Run the same command to wait again.\n");
     int64_t shown = 0;
     uint64_t took_ms = 0, first = clock_now_ms();
     doubt_old_reports(*order, 0);

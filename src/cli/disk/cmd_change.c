@@ -177,7 +177,7 @@ static int await_drained(struct disk_change *c)
 {
     int rv = CLI_OK;
     bool shown = isatty(STDOUT_FILENO) == 1 && !c->cli->quiet && !c->cli->json;
-    interrupt_say("the drain continues; `tessera disk list` shows its progress");
+    interrupt_say("\nthe drain continues; `tessera disk list` shows its progress\n");
     while (rv == CLI_OK && state_is(c, "draining") && json_str(disk_of(c), "cause") == NULL) {
         char chunks[COUNT_TEXT];
         if (shown) {

@@ -12,7 +12,11 @@
 static int begin(struct volume_host *h, struct cli *cli, const char *config, struct err *err)
 {
     int rv = volumes_open(h, cli, config, true, err);
-    return rv != 0 ? rv : host_need_daemon(h, err);
+    if (rv != 0) {
+        return rv;
+    }
+    volumes_note_result(cli, h);
+    return host_need_daemon(h, err);
 }
 
 static int end(const struct cli *cli, struct volume_host *h, int rv, struct err *err)
@@ -122,6 +126,7 @@ int cmd_volume_grow(struct cli *cli)
         return CLI_USAGE;
     }
     int rv = begin(&h, cli, config, &err);
+    interrupt_say("\ntessera: interrupted before the growth had begun\n");
     if (rv == 0) {
         rv = another ? add(&h, &err)
                      : grow(&h, cli->argv[0], cli->argc > 1 ? cli->argv[1] : NULL, &err);
@@ -215,10 +220,14 @@ int cmd_volume_retire(struct cli *cli)
         return code != CLI_OK ? code : CLI_REFUSED;
     }
     struct volume *v = begin(&h, cli, config, &err) == 0 ? choose(&h, id, &err) : NULL;
+    interrupt_say("\ntessera: interrupted: it is unknown whether the retirement has begun. Run the "
+                  "same command again\n");
     if (v == NULL || volume_retire(&h, v, r.accept_loss, &err) != 0) {
         return end(cli, &h, err.code, &err);
     }
-    interrupt_say("the drain goes on, and the timer deletes the volume after it");
+    volumes_note_result(cli, &h);
+    interrupt_say(
+        "\ntessera: interrupted, but the retirement goes on, and the timer finishes it\n");
     int rv = follow_retirement(&h, id, &err);
     if (rv == TSR_EAGAIN) {
         volume_say(v, "is being drained; `tessera disk list` shows what is left");

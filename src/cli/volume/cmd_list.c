@@ -4,8 +4,11 @@
 
 #include "agents/volume/device.h"
 #include "agents/volume/host.h"
+#include "cli/terminal/table.h"
 #include "cli/volume/commands.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/scoped.h"
+#include "tessera/client/interrupt.h"
 
 static const char *state_of(const struct volume_host *h, const struct volume *v)
 {
@@ -51,7 +54,18 @@ void volumes_print_result(const struct cli *cli, const struct volume_host *h)
 {
     if (cli->json) {
         json_auto_t *out = describe_own(h);
+        interrupt_print(NULL);
         print_json(out);
+        (void)fflush(stdout);
+    }
+}
+
+void volumes_note_result(const struct cli *cli, const struct volume_host *h)
+{
+    if (cli->json) {
+        json_auto_t *out = describe_own(h);
+        char_auto_t *text = print_safe_json(out, JSON_INDENT(2));
+        interrupt_print(text);
     }
 }
 

@@ -7,11 +7,13 @@
 #include "agents/volume/device.h"
 #include "agents/volume/host.h"
 #include "cli/volume/commands.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/model/warning_codes.h"
 
 enum { WARNINGS_MAX = 8, TRIM_EVERY_S = 24 * 3600 };
 
 struct sync {
+    const struct cli *cli;
     struct volume_host host;
     json_t *warnings;
     int exit_code;
@@ -31,6 +33,7 @@ static void warn(struct sync *s, const char *code, struct err *err)
 static bool note(struct sync *s, const struct volume *v, int rv, const struct err *err)
 {
     struct err line = *err;
+    volumes_note_result(s->cli, &s->host);
     if (rv != 0 && rv != s->host.cinder.down.code) {
         if (v != NULL) {
             (void)err_set(&line, rv, "volume %s: %s", v->id, err->msg);
@@ -119,8 +122,11 @@ int cmd_volume_sync(struct cli *cli)
     if (cli->argc != 0) {
         return CLI_USAGE;
     }
-    struct sync s = {.warnings = json_array()};
+    struct sync s = {.cli = cli, .warnings = json_array()};
     if (volumes_open(&s.host, cli, config, true, &err) == 0) {
+        volumes_note_result(cli, &s.host);
+        interrupt_say(
+            "\ntessera: interrupted, so a step may be unfinished. The next sync continues\n");
         sync_volumes(&s);
         report(cli, &s);
     } else {

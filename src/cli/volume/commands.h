@@ -22,6 +22,9 @@ int volumes_open(struct volume_host *h, struct cli *cli, const char *config, boo
 int volumes_fail(struct err *err);
 /* With -o json, prints this host's volumes as the result of a command. */
 void volumes_print_result(const struct cli *cli, const struct volume_host *h);
+/* A signal ends these commands at once, because the next sync finishes any step. With -o json, it
+ * prints the volumes as they are at this call. */
+void volumes_note_result(const struct cli *cli, const struct volume_host *h);
 /* Checks the volumes.conf beside the daemon's settings, and its connector. */
 void doctor_volumes(struct doctor *d);
 

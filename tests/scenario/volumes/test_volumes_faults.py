@@ -1,6 +1,8 @@
 """`tessera volume` with a real Cinder when it is killed, when devices are mixed up, and when the service misbehaves."""
 import itertools
+import json
 import select
+import signal
 import sys
 
 import lib
@@ -154,6 +156,35 @@ def reports(site, results, cinder, proxy):
             results.check("the next question says that the data is lost", "none of its data is moved" in talk.question, str(talk))
 
 
+def signals(site, results, cinder, proxy):
+    def interrupted(step, *words):
+        """Sends SIGTERM when the service has made change number @step, and not answered. Returns the states in the JSON, and the message."""
+        changes = itertools.count(1)
+
+        def strike(method, *_):
+            if method != "GET" and next(changes) == step:
+                volumes.process.terminate()
+                lib.wait_for(lambda: volumes.process.poll() is not None, 60)
+
+        proxy.hook = strike
+        code, said = volumes.run(*words, "--json")
+        proxy.hook = None
+        results.equal(f"SIGTERM ends `volume {words[0]}`", code, -signal.SIGTERM)
+        output, _, message = said.partition("tessera: interrupted")
+        return {row["id"]: row["state"] for row in json.loads(output)["volumes"]}, message
+
+    with one_host(site, cinder, proxy, count_max=2) as (_, volumes):
+        results.check("a sync says that a step may be unfinished", "unfinished" in interrupted(2, "sync")[1])
+        volumes.must("sync")
+        (volume,) = volumes.mounts()
+        states, message = interrupted(1, "grow", volume)
+        results.check("a growth lists the volume, and its outcome is unknown", list(states) == [volume] and "unknown whether" in message, message)
+        volumes.must("sync")
+        volumes.configure(count_max=0)
+        states, message = interrupted(1, "retire", volume)
+        results.check("a retirement shows that it goes on", states == {volume: "retiring"} and "goes on" in message, f"{states} {message}")
+
+
 def remedies(site, results, cinder, proxy):
     with one_host(site, cinder, proxy) as (host, volumes):
         volumes.must("sync")
@@ -242,5 +273,5 @@ def adoption(site, results, cinder, proxy):
 
 if __name__ == "__main__":
     with real_cinder.RealCinder() as service:
-        sys.exit(volume_steps.run("volumes_faults", [unusable, other_disks, deleted, reports, remedies, without_extension, adoption, kills, os_brick],
+        sys.exit(volume_steps.run("volumes_faults", [unusable, other_disks, deleted, reports, signals, remedies, without_extension, adoption, kills, os_brick],
                                   cinder=service, proxy=real_cinder.Proxy(service)))

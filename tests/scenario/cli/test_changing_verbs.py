@@ -190,7 +190,7 @@ def dots(results, site, commands):
     results.equal("and change nothing", differences(before, site.state()), [])
     for words in ("cache remove", "job cancel", "quota show"):
         said = site.run(*words.split(), "..").stderr
-        results.check(f"`{words}` names the cause", '".." cannot be used' in said, said)
+        results.check(f"`{words}` names the cause, and no status of HTTP", '".." cannot be used' in said and "HTTP" not in said, said)
 
 
 def dry_runs(results, site, commands):

@@ -179,7 +179,8 @@ static void the_oldest_upload_does_not_wait_for_a_host_that_another_program_has_
         unsigned full;
         int64_t left;
         bool waits;
-    } rows[] = {{1, 0, false}, {2, 0, true}, {1, RESERVE - 1, true}};
+    } rows[] = {
+        {1, 0, false}, {1, RESERVE - RESERVE / 4, false}, {2, 0, true}, {1, RESERVE - 1, true}};
     for (size_t i = 0; i < array_len(rows); i++) {
         struct world w;
         struct put oldest, later;

@@ -62,6 +62,14 @@ function unclaim(job) {
   job.release = null;
 }
 
+/** [{name, here}] of the jobs' locks. `here` marks those of this tab, which a lock of its own identifies. */
+async function heldLocks() {
+  const own = newKey();
+  const held = (await navigator.locks?.request(own, () => navigator.locks.query()))?.held ?? [];
+  const thisTab = held.find(({ name }) => name === own)?.clientId;
+  return held.map(({ name, clientId }) => ({ name, here: clientId === thisTab }));
+}
+
 function unlist(job) {
   jobs.splice(0, jobs.length, ...jobs.filter((other) => other !== job));
   update();
@@ -375,13 +383,16 @@ async function adopt(stored) {
 
 /** Takes up the stored jobs of this user and project that no tab has, and keeps the cards of resting ones true. */
 export async function reviewJobs() {
-  const locks = (await navigator.locks?.query())?.held.map(({ name }) => name) ?? [];
+  const listedBefore = new Set(jobs.map(({ key }) => key)); // the user may give one up while the browser answers
+  const locks = await heldLocks();
   const isMine = ({ user, project }) => user === session?.user.id && (!project || project === session.project?.id);
-  const free = storedJobs().filter((job) => isMine(job) && !locks.includes(job.key));
-  const isFree = (job) => free.some(({ key }) => key === job.key);
-  jobs.filter((job) => job.state === 'broken' && !job.release && !isFree(job)).forEach(unlist); // another tab has it
+  const lockOf = (job) => locks.find(({ name }) => name === job.key);
+  const mine = storedJobs().filter(isMine);
+  // This tab's lock says nothing, because the job may have given it back since the browser looked.
+  const isTaken = (job) => !mine.some(({ key }) => key === job.key) || lockOf(job)?.here === false;
+  jobs.filter((job) => job.state === 'broken' && !job.release && isTaken(job)).forEach(unlist);
   const resting = jobs.filter((job) => ['broken', 'paused'].includes(job.state) || (job.method && job.error));
-  for (const stored of free.filter((job) => !jobs.some(({ key }) => key === job.key))) {
+  for (const stored of mine.filter((job) => !lockOf(job) && !listedBefore.has(job.key))) {
     await optional(adopt(stored));
   }
   await each(resting, (job) => optional(checkResting(job)));

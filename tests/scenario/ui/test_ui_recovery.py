@@ -59,6 +59,12 @@ def uploads_after_a_reload(me, folder, _):
     queue(me, folder / "web.raw", "deleted")
     me.need("window.held")
     me.reload(asks=True)
+    me.need("!!document.querySelector('.up input[type=file]')")
+    me.page.js("""new Promise((taken) => navigator.locks.request(Object.keys(JSON.parse(localStorage['tessera.uploads']))[0],
+      () => new Promise((release) => (taken(), (window.release = release)))))""")
+    me.app("app.reviewJobs()")
+    me.check("a lock that this tab has not yet given back takes no card away", not me.page.wait("!document.querySelector('.up')", 1))
+    me.page.js("release()")
     me.team.call("DELETE", f"/v2/images/{me.team.images('name=deleted')[0]['id']}")
     me.sees("because its image no longer exists", 60)
     me.check("its card is gone", me.page.wait("!document.querySelector('.up')"))
@@ -106,6 +112,17 @@ def import_after_a_reload(me, _, source):
     images = ready(me, 2)
     me.results.equal("both disks arrive", sorted(images), ["wrong", "wrong-disk2"])
     me.results.equal("the corrected import has kept its image", (images["wrong"]["id"], images["wrong"]["description"]), (first["id"], "for the shop"))
+
+
+def download_without_ranges(me, *_):
+    """A caching proxy may answer the page's request for one byte with the whole image."""
+    me.open(me.team.add("large", b"data"))
+    me.page.js("""((real) => (window.fetch = (url, init) => init?.headers?.Range
+      ? new Response(new ReadableStream({cancel: () => (window.canceled = true)}), {headers: {'x-openstack-request-id': 'req-1'}}) : real(url, init)))(fetch)""")
+    me.page.call("Page.setDownloadBehavior", behavior="deny")
+    me.does("Download")
+    me.sees("The download begins", 60)
+    me.check("the page does not read the image itself", me.page.js("window.canceled"))
 
 
 def users(me, *_):
@@ -196,7 +213,7 @@ def run(folder, source, cluster, results):
     (folder / "vm.tar").write_bytes(archives.tar(*disks))
     (folder / "vm.ova").write_bytes(archives.tar(("vm.ovf", archives.ovf(*dict(disks), disks=2)), *disks))
     with browser.Browser() as b:
-        for story in (uploads_after_a_reload, early_cancel, archive_without_descriptor, import_after_a_reload, users, long_list):
+        for story in (uploads_after_a_reload, early_cancel, archive_without_descriptor, import_after_a_reload, download_without_ranges, users, long_list):
             results.note(story.__name__)
             me = User(b, Team(cluster, story.__name__, "admin" if story is users else "member"), results).enter()
             story(me, folder, source)

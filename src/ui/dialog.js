@@ -1,6 +1,6 @@
 // Dialogs. Each owns its work through one abort signal, which Cancel, Escape and leaving the screen all raise.
 import { onForget, session } from './session.js';
-import { breakable, html, mount, nothing, problem, rememberFocus, render, unmount, update } from './ui.js';
+import { breakable, html, mount, nothing, notify, problem, rememberFocus, render, unmount, update } from './ui.js';
 import { Stopped } from './work.js';
 
 const withPage = new Set(); // closes each dialog that belongs to its page
@@ -18,7 +18,9 @@ export function open(view, { wide = false, fixed = false, closed = () => {}, for
   const work = new AbortController();
   const restoreFocus = rememberFocus();
   const close = () => {
-    work.abort(); // at once, because the event comes later
+    if (!form.finishes) {
+      work.abort(); // at once, because the event comes later
+    }
     unmount(element); // what it shows may be gone
     element.close();
   };
@@ -49,11 +51,17 @@ export function open(view, { wide = false, fixed = false, closed = () => {}, for
   return close;
 }
 
+/** “Done” is no Cancel: it closes the dialog, and lets the change finish that the user has just asked for. */
+export const doneButton = (form, close) =>
+  html`<button class="btn" @click=${() => ((form.finishes = true), close())}>Done</button>`;
+
 /** A dialog that asks nothing. Its `title`, body() and buttons(close) are drawn anew with each update. */
-export function show(title, body, { last = 'Close', buttons = () => nothing, ...options } = {}) {
+export function show(title, body, { done = false, buttons = () => nothing, ...options } = {}) {
+  const last = (close) =>
+    done ? doneButton(options.form, close) : html`<button class="btn" @click=${close}>Close</button>`;
   const view = (close) => html`<header><h1>${breakable(typeof title === 'function' ? title() : title)}</h1></header>
     <div class="in">${problem(options.form?.error)}${body()}</div>
-    <footer>${buttons(close)}<span class="sp"></span><button class="btn" @click=${close}>${last}</button></footer>`;
+    <footer>${buttons(close)}<span class="sp"></span>${last(close)}</footer>`;
   return open(view, options);
 }
 
@@ -63,11 +71,19 @@ export const notDone = (error) => session && !(error instanceof Stopped) && show
 /** The work of a dialog failed: the dialog says it, or another one when it was closed meanwhile. */
 export function fail(form, error) {
   form.error = error;
-  if (form.signal?.aborted) {
+  if (form.signal?.aborted || form.finishes) {
     notDone(error);
   }
   update();
 }
+
+/** For promise.catch(): says what is left undone if the user cancels between two steps. */
+export const ifStopped = (sentence) => (error) => {
+  if (error instanceof Stopped && session) {
+    notify(sentence);
+  }
+  throw error;
+};
 
 /** Runs work(signal) of an open dialog, which is `busy` meanwhile. Returns whether it has succeeded. */
 export async function workIn(form, work) {

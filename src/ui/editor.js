@@ -2,7 +2,7 @@
 //
 // The dialog may stay open for hours, while a pipeline changes the image. So it sends only what the user has changed.
 import { call, patch } from './api.js';
-import { open, workIn } from './dialog.js';
+import { ifStopped, open, workIn } from './dialog.js';
 import { Failure } from './failure.js';
 import { asText, isReserved, propertiesOf } from './fields.js';
 import { nameOf, reread } from './list.js';
@@ -96,11 +96,12 @@ async function save(image, form, signal) {
   const send = () => patch(image.id, operations, signal);
   // The patch goes first, so that a refusal changes nothing. But at the limit of tags, a new one needs the place of an old one.
   const lacksRoom = operations.length && (await send().then(() => false, (error) => (error.status === 413 && added.length && removed.length) || Promise.reject(error)));
+  const stopped = ifStopped(`Stopped: the changes of ${nameOf(image)} may be saved only in part. Look at its tags.`);
   for (const tag of removed) {
-    await removeTag(image.id, tag, signal);
+    await removeTag(image.id, tag, signal).catch(stopped);
   }
   if (lacksRoom) {
-    await send();
+    await send().catch(stopped);
   }
   return operations.length + removed.length > 0;
 }

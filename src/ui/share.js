@@ -1,7 +1,7 @@
 // Giving an image to others: to a project as a member or as its owner, or to any tool as a link.
 import { call, readList, setField } from './api.js';
 import { isUnknownId, projectChooser } from './choose.js';
-import { ask, show, workIn } from './dialog.js';
+import { ask, ifStopped, show, workIn } from './dialog.js';
 import { projectName } from './directory.js';
 import { Failure } from './failure.js';
 import { nameOf, ownerOf, readAbout, reread } from './list.js';
@@ -38,10 +38,12 @@ export function share(image) {
     if (member === image.owner) {
       throw new Failure('That project owns the image.');
     }
+    let undone = `${nameOf(image)} was not shared with ${projectName(member)}, because you canceled.`;
     if (image.visibility !== 'shared') {
-      await setField(image.id, 'visibility', 'shared', signal);
+      await setField(image.id, 'visibility', 'shared', signal).catch(ifStopped(undone));
+      undone += ` Its visibility had already changed from ${image.visibility} to shared.`;
     }
-    await call('POST', `${path}/members`, { body: { member }, signal });
+    await call('POST', `${path}/members`, { body: { member }, signal }).catch(ifStopped(undone));
     element.reset();
   }
 
@@ -69,7 +71,7 @@ export function share(image) {
     ${form.former.length ? before() : nothing}
     <form class="inline" @submit=${submit}>${chooser.field()}<button class="btn pri">Share</button></form>
     ${chooser.warning()}${form.members ? members() : form.error ? nothing : READING}`;
-  show(`Share ${nameOf(image)}`, body, { form, last: 'Done' });
+  show(`Share ${nameOf(image)}`, body, { form, done: true });
   workIn(form, read);
 }
 
@@ -149,6 +151,6 @@ export function links(image) {
   const list = () => (form.links.length ? form.links.map(row) : html`<p class="mut">It has no links.</p>`);
   const body = () => html`${image.status === 'active' ? creation() : resting}
     ${form.made ? newLink(form.made) : nothing}${form.links ? list() : form.error ? nothing : READING}`;
-  show(`Links to ${nameOf(image)}`, body, { form, last: 'Done' });
+  show(`Links to ${nameOf(image)}`, body, { form, done: true });
   run();
 }

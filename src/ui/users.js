@@ -1,6 +1,6 @@
 // Users of the embedded identity service, their roles and their passwords.
 import { IDENTITY, call, changeIdentity, frozen } from './api.js';
-import { ask, attempt, open, workIn } from './dialog.js';
+import { ask, attempt, doneButton, ifStopped, open, workIn } from './dialog.js';
 import { directory, projectName, readDirectory } from './directory.js';
 import { Failure, ifTaken, reworded } from './failure.js';
 import { logIn } from './login.js';
@@ -106,14 +106,15 @@ function roles(user) {
   const submit = (event) => {
     const typed = Object.fromEntries(new FormData(event.target));
     event.preventDefault();
-    workIn(form, (signal) => grant(user, typed, signal).finally(refresh));
+    const undone = `The role was not granted to ${user.name}, because you canceled.`;
+    workIn(form, (signal) => grant(user, typed, signal).catch(ifStopped(undone)).finally(refresh));
   };
   const revoke = (g) => smallButton('Revoke…', () => askAbout(LOSSES.revoke, user, g), `Revoke ${grantText(g)}`);
   const row = (g) => html`<div class="item"><span>${grantText(g)}</span>${mayRevoke(g) ? revoke(g) : nothing}</div>`;
   open(
     (close) => html`<header><h1>Roles of ${user.name}</h1></header>
       <div class="in">${problem(form.error)}<form class="inline" @submit=${submit}>${fields}<button class="btn pri">Grant</button></form>${ROLES_HINT}${grantsOf(user).map(row)}</div>
-      <footer><span class="sp"></span><button class="btn" @click=${close}>Done</button></footer>`,
+      <footer><span class="sp"></span>${doneButton(form, close)}</footer>`,
     { form },
   );
 }

@@ -6,18 +6,20 @@
 // - fits(image): whether the image's state allows it, and `needs` says that in words;
 // - either open(image, or the selection, then) for a dialog of its own,
 // - or call(image, values, signal), `done` for the report, and question(images). One image may need no question.
+//   If the question depends on other images, look(images) reads them first, and its result is the second argument.
 // The panel has a button for those with `button`. It shows those with `apart` beside the facts that they change.
-import { call, frozen, setField } from './api.js';
+import { call, frozen, readList, setField } from './api.js';
 import { askToChange, changeAll, itOrThem, leftOut, what } from './batch.js';
 import { attempt } from './dialog.js';
 import { Failure } from './failure.js';
-import { FORMATS } from './fields.js';
+import { FORMATS, ambiguousNames } from './fields.js';
 import { conditionOf, hasData, isDeleted, kindOf, nameOf, now, ownerOf } from './list.js';
 import { checkUnchanged, previewOf } from './preview.js';
 import { may, mayAny, mayBe } from './rights.js';
-import { isAdmin, session } from './session.js';
-import { html, nothing } from './ui.js';
+import { holderOf, isAdmin, session } from './session.js';
+import { html, note, nothing } from './ui.js';
 import { count, dayAndHour } from './words.js';
+import { each, throwIfStopped } from './work.js';
 
 const fromModule =
   (load, name) =>
@@ -81,6 +83,27 @@ function visibilityQuestion(images) {
 export const versionOf = (image) => `${dayAndHour(image.created_at)}, …${image.id.slice(-8)}`;
 
 const hasListedRival = ({ id }) => now.opened.id === id && now.opened.versions.some((v) => v.id !== id && !v.os_hidden);
+
+/** The names that would fit several listed images of one owner. Nova's snapshots and backups may well share theirs. */
+async function namesInConflict(hidden) {
+  const images = hidden.filter((image) => image.name && image.owner && kindOf(image) === 'images');
+  const name = images.length === 1 ? `&name=eq:${encodeURIComponent(images[0].name)}` : '';
+  const listedOf = (owner) =>
+    readList(`/v2/images?limit=1000&visibility=all&owner=${encodeURIComponent(owner)}${name}`, 'images');
+  const lists = await each([...new Set(images.map((image) => image.owner))], listedOf);
+  const listed = lists.flatMap(({ items }) => items);
+  return ambiguousNames(images, listed);
+}
+
+function unhideQuestion(images, names) {
+  if (!names.length) {
+    return forSeveral('Unhide', 'They are in the lists again.')(images);
+  }
+  const which = names.length === 1 ? `The name “${names[0]}”` : `Each of ${names.length} names, such as “${names[0]}”,`;
+  const warning = `${which} will fit several images, so tools that look an image up by its name will fail.`;
+  const fields = () => html`${note(warning)}<p>To go back to an old version, use “Make current version…” instead.</p>`;
+  return { title: `Unhide ${what(images)}?`, fields, yes: 'Unhide', bad: true };
+}
 
 const ifOldHost = (error) =>
   Promise.reject(error.reason === 'unknown_request' ? new Failure('This needs all hosts to be upgraded.') : error);
@@ -208,7 +231,8 @@ export const ACTIONS = {
     needs: 'that are hidden',
     done: 'unhidden',
     fits: (image) => isPresent(image) && image.os_hidden,
-    question: forSeveral('Unhide', 'They are in the lists again.'),
+    look: namesInConflict,
+    question: unhideQuestion,
     call: setting('os_hidden', false),
   },
   replace: {
@@ -275,24 +299,26 @@ export function isOffered(action, images) {
   return fitting.length > 0 && isAllowed(action, fitting);
 }
 
-/** `target` is an image, or an array for a selection. then() follows if all has succeeded. */
-export function perform(action, target, then = () => {}) {
-  if (action.open) {
-    return attempt(() => action.open(target, then));
-  }
-  const selected = [target].flat();
+async function askOrChange(action, selected, then) {
   const images = selected.filter(action.fits);
   const unfit = selected.filter((image) => !action.fits(image));
   const why = `${count(unfit.length, 'image is', 'images are')} left out: this is only for those ${action.needs}.`;
-  const question = action.question?.(images);
+  const holder = holderOf(session);
+  const found = action.look && (await action.look(images));
+  throwIfStopped({ aborted: holder !== holderOf(session) });
+  const question = action.question?.(images, found);
   if (!question) {
-    return attempt(() => changeAll(action, images).then(then));
+    return changeAll(action, images).then(then);
   }
   const preview = images.length > 1 || question.listsOne ? previewOf(images) : nothing;
   const remark = leftOut(unfit, why);
   const text = () => html`${remark}${question.fields?.() ?? html`<p>${question.text}</p>`}${preview}`;
   return askToChange(action, images, { ...question, text }, then);
 }
+
+/** `target` is an image, or an array for a selection. then() follows if all has succeeded. */
+export const perform = (action, target, then = () => {}) =>
+  attempt(() => (action.open ? action.open(target, then) : askOrChange(action, [target].flat(), then)));
 
 /** The entries for a menu: [label, run] of each of these actions that is offered. */
 export const entriesFor = (target, which = () => true, then = undefined) =>

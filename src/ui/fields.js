@@ -21,4 +21,12 @@ const isCopied = ([name, value]) =>
 /** The properties that a copy takes from its original. */
 export const copiedProperties = (image) => propertiesOf(image).filter(isCopied);
 
+/** The names of `added` that fit several images of one owner once those are listed too. */
+export function ambiguousNames(added, listed) {
+  const keyOf = ({ owner, name }) => JSON.stringify([owner, name]);
+  const ids = new Map(added.map((image) => [keyOf(image), new Set()]));
+  [...added, ...listed].forEach((image) => ids.get(keyOf(image))?.add(image.id));
+  return [...new Set(added.filter((image) => ids.get(keyOf(image)).size > 1).map(({ name }) => name))];
+}
+
 export const FORMATS = ['qcow2', 'raw', 'vmdk', 'vhd', 'vhdx', 'vdi', 'iso'];

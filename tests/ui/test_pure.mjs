@@ -8,7 +8,7 @@ import test from 'node:test';
 import { formatAddress, oneOf, parseAddress } from '../../src/ui/address.js';
 import { checksumFor } from '../../src/ui/checksum.js';
 import { PAGE_WORDS, failure, ifTaken, inPageWords, loginFailure } from '../../src/ui/failure.js';
-import { NOT_COPIED, copiedProperties, isReserved, propertiesOf } from '../../src/ui/fields.js';
+import { NOT_COPIED, ambiguousNames, copiedProperties, isReserved, propertiesOf } from '../../src/ui/fields.js';
 import { compareMarks, samplesOf } from '../../src/ui/marks.js';
 import { projectsCalled, withLabels } from '../../src/ui/names.js';
 import { shLogin } from '../../src/ui/shell.js';
@@ -188,4 +188,12 @@ test('the pasted lines add the CA to those that the client trusts, once', (t) =>
     const options = { input: 'a\nb\n', env: { HOME, PATH: env.PATH, OS_CACERT: `${HOME}/a company.pem` } };
     const trusted = execFileSync('bash', ['-uc', `${lines}\n${lines}\ncat "$OS_CACERT"`], options).toString();
     assert.deepEqual(trusted.match(/^\w+-CA$/gm), ['COMPANY-CA', 'TESSERA-CA']);
+});
+
+test('a name is ambiguous if two images of one owner have it', () => {
+    const image = (id, name, owner = 'web') => ({ id, name, owner });
+    assert.deepEqual(ambiguousNames([image(1, 'app'), image(2, 'db')], [image(3, 'app')]), ['app']);
+    assert.deepEqual(ambiguousNames([image(1, 'app'), image(2, 'app')], []), ['app']);
+    assert.deepEqual(ambiguousNames([image(1, 'app')], [image(1, 'app'), image(2, 'app', 'shop')]), []);
+    assert.deepEqual(ambiguousNames([image(1, 'app')], [image(2, 'db'), image(3, 'db')]), []);
 });

@@ -98,6 +98,10 @@ def versions(me, _):
     me.results.equal("the other version is listed in its place", [me.team.record(image)["os_hidden"] for image in (old, new)], [False, True])
     me.sees("Lists leave it out")
     me.picture("verbs-versions", narrow=True)
+    me.does("Unhide")
+    me.sees("The name “golden” will fit several images", 60)
+    me.answer("Cancel")
+    me.results.equal("the name keeps its one match", len(me.team.images("name=golden")), 1)
     me.page.js(f"location.hash = '#/images?q={new[-8:]}'")
     me.click("Show 1 match in “Hidden”")
     me.check("a search points to the list that has the image", me.page.wait(f"!!document.querySelector('[data-id=\"{new}\"]')", 60))
@@ -151,6 +155,19 @@ def deactivation(me, _):
     me.results.equal("both are active again", [me.team.record(image)["status"] for image in images], ["active"] * 2)
 
 
+def share_and_close(me, close):
+    """The dialog closes before the hosts have answered anything."""
+    me.does("Share")
+    me.sees("It has no members", 60)
+    me.page.js("""((real) => { const released = new Promise((resolve) => (window.release = resolve));
+      window.fetch = async (url, init) => (await released, real(url, init)); })(fetch)""")
+    me.fill("dialog [name=member]", "partner")
+    me.page.key("Enter")
+    close()
+    me.need("!document.querySelector('dialog')")
+    me.page.js("release()")
+
+
 @shows("share", "unshare", "accept", "reject")
 def sharing(me, partner):
     image = opened(me, "ours")
@@ -161,6 +178,11 @@ def sharing(me, partner):
     me.sees("It has no members")
     me.answer("Done")
     me.results.equal("the member is gone", me.team.call("GET", f"/v2/images/{image}/members")["members"], [])
+    share_and_close(me, lambda: me.page.key("Escape"))
+    me.sees("ours was not shared with partner", 60)
+    me.click("Dismiss")
+    share_and_close(me, lambda: me.click("Done", "dialog footer"))
+    me.check("“Done” lets the sharing finish", lib.wait_until(lambda: me.team.call("GET", f"/v2/images/{image}/members")["members"], 60))
     theirs = partner.offer("theirs", me.team)
     me.page.js("location.hash = '#/images'")
     me.app("app.refresh()")

@@ -2,7 +2,7 @@
 
 After each step, the page shows what the API has, a reload changes nothing, and no success was reported without a 2xx. No change begins
 after Cancel, and no token works after a logout. The walk knows only what a user sees, so it also judges the page of another release.
-SEED repeats a run, and LONG=1 walks further.
+SEED repeats a run, and LONG=1 walks further. Each fault costs the whole patience, so the walk reports it once and goes on to find others.
 """
 import random
 import re
@@ -46,6 +46,7 @@ class Walk:
         self.shop, self.partner, self.other = (Team(cluster, name) for name in ("shop", "partner", "other"))
         self.shop.role("PUT", "member", self.other.id)
         self.opened = None
+        self.faults = set()  # the parts of the page, the rules and the steps that have failed
         self.stock()
         self.me = User(b, self.shop, results)
         self.me.page.call("Page.addScriptToEvaluateOnNewDocument", source=SPY)
@@ -82,19 +83,21 @@ class Walk:
         """What the page shows otherwise than the API, or nothing."""
         seen = self.me.page.js(SEEN)
         if not seen:
-            return "no list"
+            return {"list": (None, "a list")}
         names = self.listed(seen)
         by_name = {"Name ↑": names, "Name ↓": names[::-1]}.get(seen["order"])
         wanted = {"count": len(names), "offers": sorted(image["name"] for image in self.offers()),
                   "rows": by_name[:10] if by_name else [name for name in seen["rows"] if name in names],
                   "panel": self.shop.record(self.opened).get("name") if self.opened else None}
-        return {key: (seen[key], value) for key, value in wanted.items() if seen[key] != value}
+        return {key: (seen[key], value) for key, value in wanted.items() if seen[key] != value and key not in self.faults}
 
     # ---- the rules ----
 
     def shows_the_library(self, step):
         same = lib.wait_until(lambda: not self.difference(), PATIENCE, 0.2)
-        self.results.check(f"{step}: the page shows what the API has", same, "" if same else str(self.difference())[:400])
+        difference = {} if same else self.difference()
+        self.faults.update(difference)
+        self.results.check(f"{step}: the page shows what the API has", same, "" if same else str({key: str(pair)[:300] for key, pair in difference.items()}))
 
     def reports_only_what_happened(self, step):
         spy = self.me.page.js("({changes: spy.changes.splice(0), said: spy.said.splice(0)})")
@@ -105,7 +108,11 @@ class Walk:
     def survives_a_reload(self, step):
         before = self.me.page.js(SEEN)
         self.me.reload()
+        if "reload" in self.faults:
+            return
         same = lib.wait_until(lambda: self.me.page.js(SEEN) == before, PATIENCE, 0.2)
+        if not same:
+            self.faults.add("reload")
         self.results.check(f"{step}: a reload changes nothing", same, "" if same else f"{before} became {self.me.page.js(SEEN)}"[:900])
 
     def others_change_something(self):
@@ -221,6 +228,7 @@ class Walk:
             step(self)
         except browser.BrowserFailure as failure:
             self.results.check(f"{name}: the user can do it", False, str(failure)[:600])
+            self.faults.add(step)
             self.me.reload()
         self.shows_the_library(name)
         self.reports_only_what_happened(name)
@@ -238,7 +246,8 @@ def run(cluster, results):
         walk = Walk(b, cluster, results, rng)
         for _ in range(ROUNDS):
             for step in rng.sample(Walk.STEPS, len(Walk.STEPS)):
-                walk.take(step)
+                if step not in walk.faults:
+                    walk.take(step)
         results.equal("no script has failed", [text for text in walk.me.page.complaints if not text.startswith("network:")], [])
 
 

@@ -180,8 +180,8 @@ void mirror_report_result(const struct cli *cli, const struct mirror *mi, json_t
         print_json(result);
     } else {
         print_pair_notes(mi->m.pair_notes);
-        print_remarks(json_arr(result, "problems"));
     }
+    print_remarks(json_arr(result, "problems"));
     if (!cli->json && !cli->quiet) {
         print_result(mi, result);
     } else if (!cli->json) {

@@ -17,7 +17,6 @@
 
 enum {
     RECOVER_MS = 24 * 3600 * 1000, /* the answer comes when all of the data was read twice */
-
 };
 
 struct survey {
@@ -198,9 +197,12 @@ static int remove_listed(struct survey *s)
         if (status != 204) {
             (void)fprintf(stderr, "tessera: the orphans of host %s %s removed: %s\n", host,
                           status < 0 ? "may or may not have been" : "were not",
-                          status == 405 ? "upgrade the host that this command talks to first"
-                                        : reason_of(s->cli, status, answer));
+                          reason_of(s->cli, status, answer));
             return status < 0 || status == 503 ? CLI_UNAVAILABLE : CLI_FAILED;
+        }
+        if (!s->cli->json && !s->cli->quiet) {
+            (void)printf("The orphans of host %s were removed.\n", host);
+            (void)fflush(stdout);
         }
     }
     return CLI_OK;

@@ -83,6 +83,7 @@ def removal_is_undone(site, results):
     said = host.must("orphans", "--remove", "--yes")
     digest = next(word for word in said.split() if len(word) == 64)
     host.settle()
+    results.check("each host's outcome has a line", f"The orphans of host {host.name} were removed." in said, said)
     results.equal("the removed orphan has left the store", host.files(), set())
     image = remedy.follow(site, results, "While such data is in the trash", said, "host1", DIGEST=digest).stdout.split()[0]
     results.check("a removed orphan comes back from the trash", host.serves((image, newer[1])))

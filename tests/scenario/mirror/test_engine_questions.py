@@ -207,6 +207,7 @@ def outcomes(results, east, west, there, here):
         code, result, said = mirror.finish(run, 30)
         results.equal(f"after {number.name} in a slow copy, the JSON names the unfinished image, and the signal ends the command",
                       (code, large in mirrors.codes(result, "problems"), result.get("unfinished", 0) > 0, "interrupted" in said), (-number, True, True, True))
+        results.check("standard error names it too", large in said, said)
         results.equal("the next run finishes it", (mirror.run("--tag", number.name)[0], here.show(large).json()["status"]), (0, "active"))
 
     first, second, third = (mirrors.upload(there, name, b"data", tags=["three"]) for name in ("one", "two", "three"))

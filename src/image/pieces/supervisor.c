@@ -28,6 +28,7 @@
 enum {
     ROUND_MS = 250,
     ROUND_UPLOADS = 500,              /* so that other work on the loop need not wait */
+    LOOK_UPLOADS_PER_MS = 20,         /* a look at the records then takes a few % of the loop */
     PAUSE_US = 5 * 1000 * 1000,       /* between two rounds: the host was paused */
     GRACE_US = 15 * 60 * 1000 * 1000, /* the most that clients get to come back after that */
 };
@@ -304,6 +305,13 @@ static bool checks_here(struct image_ctx *ctx, const struct pieces_upload *u)
            pieces_checker(ctx, u, NULL) == ctx->self;
 }
 
+static void begin_check(struct pieces_supervisor *s, struct tracked_upload *t)
+{
+    if (t->assembly == NULL && !t->upload.expired && checks_here(s->ctx, &t->upload)) {
+        (void)assembly_start(s->ctx, s->slots, &t->upload, &t->assembly);
+    }
+}
+
 /* What fails or is refused here is tried again in a later round. */
 static void visit_uploads(struct pieces_supervisor *s, struct meta_view *view)
 {
@@ -315,9 +323,7 @@ static void visit_uploads(struct pieces_supervisor *s, struct meta_view *view)
             s->cursor = 0;
         }
         struct tracked_upload *t = value;
-        if (t->assembly == NULL && !t->upload.expired && checks_here(s->ctx, &t->upload)) {
-            (void)assembly_start(s->ctx, s->slots, &t->upload, &t->assembly);
-        }
+        begin_check(s, t);
         json_t *command =
             coordinator && s->command == NULL ? next_command(s, view, &t->upload) : NULL;
         if (command != NULL) {
@@ -343,15 +349,39 @@ static void on_round(struct timer *timer)
     timer_start(&s->timer, ROUND_MS);
 }
 
+/* The part of a round that clients wait for, which costs much less than the rest. */
+static void look_for_seals(struct pieces_supervisor *s)
+{
+    meta_view_auto_t *view = NULL;
+    const void *id;
+    void *value;
+    if (meta_view_open(s->ctx->meta, &view) != 0 || !refresh(s, view)) {
+        return;
+    }
+    for (size_t at = 0, size; map_next(&s->uploads, &at, &id, &size, &value);) {
+        struct tracked_upload *t = value;
+        if (t->upload.state == PIECES_CHECKING) {
+            begin_check(s, t);
+        }
+    }
+}
+
 /* A client waits for the check to begin, and to notice the seal. So a change of the directory
- * begins a round at once, but not so often that many changes would keep the loop busy. */
+ * begins a round at once, but not so often that many changes would keep the loop busy. A small
+ * upload is sealed before the next one may begin, so seals are looked for in between. */
 static void on_change(struct meta_watch *watch, unsigned kinds)
 {
     struct pieces_supervisor *s = watch->arg;
     uint64_t now = loop_now_ms(s->ctx->loop);
-    if ((kinds & META_DIRECTORY) != 0 && now - s->early_ms >= ROUND_MS) {
-        s->early_ms = now;
+    if ((kinds & META_DIRECTORY) == 0) {
+        return;
+    }
+    if (now - s->early_ms >= ROUND_MS) {
+        s->early_ms = s->looked_ms = now;
         timer_start(&s->timer, 0);
+    } else if (now - s->looked_ms >= s->uploads.count / LOOK_UPLOADS_PER_MS) {
+        s->looked_ms = now;
+        look_for_seals(s);
     }
 }
 

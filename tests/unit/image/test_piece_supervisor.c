@@ -105,6 +105,23 @@ static void uploads_are_read_again_only_if_they_have_changed(void **state)
     pieces_release(&before);
 }
 
+/* The seals come at all points between two rounds. */
+static void the_check_of_a_small_upload_begins_with_its_seal(void **state)
+{
+    (void)state;
+    for (uint64_t pause_ms = 0; pause_ms < 250; pause_ms += 50) {
+        struct upload_ids u = {0};
+        start(&u, PIECE);
+        check_ok(put(1, &u, 0, 1));
+        virtual_sleep(&s.w.c.v, pause_ms);
+        check_ok(seal(1, &u, NULL));
+        virtual_sleep(&s.w.c.v, 1);
+        check(checking() != 0 || image_is(u.image, "active"));
+        check_str(settled(&u, NULL), "complete");
+        check_data(&u, 1);
+    }
+}
+
 static void entries_that_nobody_can_go_on_with_end(void **state)
 {
     (void)state;
@@ -606,6 +623,7 @@ static void a_slow_copy_does_not_hold_up_a_stop(void **state)
 
 TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(uploads_are_read_again_only_if_they_have_changed),
+          CASE(the_check_of_a_small_upload_begins_with_its_seal),
           CASE(entries_that_nobody_can_go_on_with_end),
           CASE(pieces_of_an_unknown_upload_become_orphans),
           CASE(only_the_pieces_of_an_active_image_skip_the_trash),

@@ -215,7 +215,7 @@ static int await_upload(struct filling *f, json_t **out, struct err *err)
 {
     uint64_t moved_ms = clock_now_ms();
     int64_t checked = -1;
-    for (int64_t pause = 10;; pause = pause < POLL_MAX_MS ? pause * 3 / 2 : pause) {
+    for (int64_t pause = 10;; pause = pause < POLL_MAX_MS ? pause * 6 / 5 : pause) {
         json_auto_t *upload = NULL;
         int rv = migration_code(ask(f, "GET", "", &upload, err));
         if (rv != 0 || pieces_protocol_state(upload) != PIECES_CHECKING) {

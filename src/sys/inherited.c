@@ -14,7 +14,7 @@
 #include "tessera/base/str.h"
 
 enum {
-    STACK_MIN = 1 << 20,
+    STACK_MIN = 4 << 20, /* a disk thread has buffers of more than 1 MiB on its stack */
     STACK_USUAL = 8 << 20,
     STACK_MAX = 64 << 20,
     OWNER_BITS = 0700,

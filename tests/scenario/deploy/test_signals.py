@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import json
 import os
+import pathlib
 import resource
 import signal
 import socket
@@ -144,6 +145,24 @@ def parent(host, results):
     results.equal("an odd parent: and stops", host.end(signal.SIGINT), 0)
 
 
+def small_stacks(host, results):
+    """A chunk that is not in memory is read through a large buffer on a thread's stack."""
+    limit = (lib.MIB, resource.getrlimit(resource.RLIMIT_STACK)[1])
+    results.check("stacks of 1 MiB: it starts", host.start(lambda: resource.setrlimit(resource.RLIMIT_STACK, limit)) and lib.wait_until(
+        lambda: host.call("GET", "/health/write").status == 200, 30))
+    command = [os.path.join(lib.BIN, "tessera"), "--socket", host.socket, "image"]
+    disk = pathlib.Path(host.folder, "disk.raw")
+    disk.write_bytes(os.urandom(4 * lib.MIB))
+    subprocess.run([*command, "upload", disk, "--name", "disk", "--disk-format", "raw"], capture_output=True, timeout=120, check=True)
+    for path in pathlib.Path(host.folder).glob("data/blobs/chunks/*/*"):
+        with path.open("rb") as chunk:
+            os.fsync(chunk.fileno())
+            os.posix_fadvise(chunk.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    done = subprocess.run([*command, "verify", "--all"], capture_output=True, text=True, timeout=200, check=False)
+    results.equal("stacks of 1 MiB: it finds no damage", done.stdout + done.stderr, "1 image with 1 replica verified: all are intact\n")
+    results.equal("stacks of 1 MiB: it stops in order", host.end(signal.SIGTERM), 0)
+
+
 def main():
     results = lib.Results("signals")
     while_forming(results)
@@ -155,6 +174,7 @@ def main():
             parent(host, results)
             often(host, results, "formed")
             early(host, results, "formed")
+            small_stacks(host, results)
         finally:
             if host.process.poll() is None:
                 host.process.kill()

@@ -133,30 +133,27 @@ static int judge_image(struct cli *cli, struct verify *v, const char *id,
 }
 
 /* Asks once more for the replicas of an image, and says why that fails. */
-static int read_again(struct cli *cli, struct verify *v, const json_t *image,
-                      struct verify_result *result)
+static int list_again(struct cli *cli, const char *id, struct verify_result *result)
 {
     char path[600];
-    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", json_str_or(image, "id", ""));
-    int rv = cli_call(cli, "GET", path, NULL, &result->about);
-    if (rv == CLI_OK) {
-        verify_job_read_image(&v->job, image, result);
-    }
-    return rv;
+    (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
+    return cli_call(cli, "GET", path, NULL, &result->about);
 }
 
+/* What could not be read in company is read alone here. */
 static int take_result(struct cli *cli, struct verify *v, const json_t *image,
                        struct verify_result *result)
 {
     const char *id = json_str_or(image, "id", "");
-    if (result->about == NULL && !verify_job_is_canceled(&v->job)) {
+    if (!result->complete && !verify_job_is_canceled(&v->job)) {
         if (is_deleted(cli, id)) {
             return CLI_OK;
         }
-        int rv = read_again(cli, v, image, result);
+        int rv = result->about == NULL ? list_again(cli, id, result) : CLI_OK;
         if (rv != CLI_OK) {
             return rv;
         }
+        verify_job_read_image(&v->job, image, result);
     }
     return result->complete ? judge_image(cli, v, id, result) : CLI_FAILED;
 }

@@ -14,7 +14,7 @@
 
 struct replica {
     const char *id, *host;
-    bool quick;
+    bool quick, in_company;
     double bytes; /* its share of the image's size; 0 if it does not count as progress */
 };
 
@@ -86,7 +86,14 @@ static json_t *slice_request(struct verify_job *job, const struct replica *repli
     return tsr_need(body);
 }
 
-/* Returns {image, host, damaged | unknown}, or NULL if it was canceled. */
+/* A proxy may limit a client's calls at once. A host's own refusal has a message. */
+static bool is_one_too_many(int status, const json_t *answer)
+{
+    return status == 429 ||
+           (status == 503 && json_str(json_obj(answer, "error"), "message") == NULL);
+}
+
+/* Returns {image, host, damaged | unknown}, or NULL if it was canceled or must be read alone. */
 static json_t *read_replica(struct verify_job *job, struct connection *conn,
                             const struct replica *replica)
 {
@@ -101,6 +108,9 @@ static json_t *read_replica(struct verify_job *job, struct connection *conn,
         int status = connection_try(conn, "POST", path, body, &answer);
         if (reason_of_reply(status, answer) == REASON_JOB_CANCELED) {
             atomic_store(&job->canceled, true);
+            break;
+        }
+        if (replica->in_company && is_one_too_many(status, answer)) {
             break;
         }
         if (status != 200) {
@@ -146,23 +156,27 @@ static size_t count_present(const json_t *replicas)
     return count;
 }
 
+/* Continues behind the replicas that @result has. */
 static void read_replicas(struct verify_job *job, struct connection *conn, const json_t *image,
-                          struct verify_result *result)
+                          bool in_company, struct verify_result *result)
 {
     const json_t *replicas = json_arr(result->about, "replicas");
-    size_t present = count_present(replicas);
+    size_t present = count_present(replicas), known = json_array_size(result->replicas), seen = 0;
     struct replica replica = {.id = json_str_or(image, "id", ""),
                               .host = "no host",
                               .quick = job->quick,
+                              .in_company = in_company,
                               .bytes = (double)json_int(image, "size", 0)};
     if (present == 0) {
         note_progress(job, &replica, 1, 0);
     } else {
         replica.bytes /= (double)present;
     }
-    result->replicas = tsr_need(json_array());
+    if (result->replicas == NULL) {
+        result->replicas = tsr_need(json_array());
+    }
     for (size_t i = 0; i < json_array_size(replicas); i++) {
-        if (!verify_job_is_present(json_array_get(replicas, i))) {
+        if (!verify_job_is_present(json_array_get(replicas, i)) || seen++ < known) {
             continue;
         }
         replica.host = json_str_or(json_array_get(replicas, i), "host", "");
@@ -180,7 +194,7 @@ static void read_replicas(struct verify_job *job, struct connection *conn, const
 void verify_job_read_image(struct verify_job *job, const json_t *image,
                            struct verify_result *result)
 {
-    read_replicas(job, &job->cli->conn, image, result);
+    read_replicas(job, &job->cli->conn, image, false, result);
 }
 
 struct group {
@@ -208,8 +222,8 @@ static enum batch_result read_item(void *arg, struct batch_item item)
         return status == 404 ? BATCH_DONE : BATCH_STOP;
     }
     result->about = json_incref(about);
-    read_replicas(g->job, conn, image, result);
-    return BATCH_DONE;
+    read_replicas(g->job, conn, image, !item.alone, result);
+    return result->complete ? BATCH_DONE : BATCH_STOP;
 }
 
 void verify_job_read_images(struct verify_job *job, const json_t *images,

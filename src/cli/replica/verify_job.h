@@ -29,7 +29,7 @@ struct verify_job {
 struct verify_result {
     json_t *about;    /* the answer of /v1/images/{id}/replicas; NULL: there is none */
     json_t *replicas; /* [{image, host, damaged | unknown}], for each that is present */
-    bool complete;    /* false: there is no `about`, or the reading was canceled */
+    bool complete;    /* false: there is no `about`, or not all replicas were read */
 };
 
 /* @all: the job is about all images. */
@@ -37,10 +37,10 @@ void verify_job_begin(struct verify_job *job, struct cli *cli, bool all, bool qu
 void verify_job_end(struct verify_job *job);
 
 /* Reads several @images at once, and fills one of the zeroed @results for each. After a failure to
- * list an image's replicas, it begins no further image. */
+ * list an image's replicas, or a refusal of so many calls at once, it begins no further image. */
 void verify_job_read_images(struct verify_job *job, const json_t *images,
                             struct verify_result *results);
-/* Reads one image whose result has only `about` so far. */
+/* Reads what is left of one image, whose result has `about`. */
 void verify_job_read_image(struct verify_job *job, const json_t *image,
                            struct verify_result *result);
 void verify_job_free_result(struct verify_result *result);

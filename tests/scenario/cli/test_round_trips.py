@@ -54,6 +54,27 @@ class Watcher(Door):
         return process.returncode, out, err
 
 
+class Limiter(Watcher):
+    """A proxy that refuses with `status` to have two images read at once. Each image's first replica gets through."""
+
+    def __init__(self, cluster, status):
+        self.status, self.refused = status, threading.Event()
+        super().__init__(cluster, lambda image: self.reads[image] == 0 or self.refused.wait(30))
+        self.second = threading.Lock()
+
+    def answer(self, method, path, body, headers):
+        read = re.fullmatch(r"/v1/images/(.*)/verify", path)
+        if not read or self.reads[read[1]] == 0:
+            return super().answer(method, path, body, headers)
+        if not self.second.acquire(blocking=False):  # pylint: disable=consider-using-with
+            self.refused.set()
+            return self.status, {}, b"<html>Too many requests</html>"
+        try:
+            return super().answer(method, path, body, headers)
+        finally:
+            self.second.release()
+
+
 def one_connection(cluster, results, image, data):
     for words in (("download", image, "--file", "got"), ("export", image, "exported"), ("inspect", "--all")):
         with Watcher(cluster) as watcher:
@@ -78,6 +99,14 @@ def several_at_once(cluster, results, listed, large):
     results.equal("eight small ones at once", max(map(len, watcher.companies)), AT_ONCE)
     results.equal("the large one alone", {len(company) for company in watcher.companies if large in company}, {1})
     results.equal("on eight connections", watcher.connections, AT_ONCE)
+
+
+def limited(cluster, results, listed):
+    for status in (429, 503):
+        with Limiter(cluster, status) as limiter:
+            code, out, err = limiter.run("image", "verify", *listed)
+        results.check(f"what a proxy refuses with {status} is read alone", code == 0 and limiter.refused.is_set(), out + err)
+        results.equal("and no replica is read twice", limiter.reads, dict.fromkeys(listed, 2))
 
 
 def interrupted(cluster, results, listed):
@@ -114,6 +143,7 @@ def body(cluster, results):
     cluster.settle()
     one_connection(cluster, results, images[0], contents[0])
     several_at_once(cluster, results, listed, images[3])
+    limited(cluster, results, [image for image in listed if image != images[3]])
     interrupted(cluster, results, listed)
     damaged(cluster, results, [image for image in listed if image != images[3]])
 

@@ -265,7 +265,7 @@ def add_doubtful_expression(service):
 def previous_release(service, old, packages):
     """A running installation of the previous release gets the packages."""
     system, check = service.system, service.check
-    system.install(*glob.glob(f"{old}/*.deb"))
+    system.install(*glob.glob(f"{old}/tessera-[cds]*.deb"))
     system.boot()
     intact = cluster_with_image(service)
 

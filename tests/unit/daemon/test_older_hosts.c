@@ -90,7 +90,7 @@ static void a_running_older_host_prevents_the_first_start(void **state)
     check_code(starts_beside(OLD_HOST, 0, NULL), TSR_ENOTSUP);
     check(str_starts(err.msg, "host two runs version 1.0.0, which is too old"));
     check(strstr(err.msg, "Upgrade all hosts to 1.1.0 first, or stop all hosts") != NULL);
-    check(strstr(err.msg, "this host is unchanged") != NULL); /* the message is not cut */
+    check(strstr(err.msg, "data is unchanged") != NULL); /* the message is not cut */
     check_code(starts_beside("{\"hosts\":[" OLD_RECORD "}]}", 0, NULL), TSR_ENOTSUP);
     check_code(starts_beside(OLD_HOST, 0, "1.9.0"), TSR_ENOTSUP);
 }

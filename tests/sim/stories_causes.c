@@ -6,6 +6,7 @@
 #include "copies.h"
 #include "fault.h"
 #include "story.h"
+#include "strikes.h"
 #include "tessera/model/warning.h"
 
 enum { LOOK_MS = 100, STEP_MS = 60 * 1000, NOTICED_MS = 3 * SIM_DOWN_MS };
@@ -276,4 +277,22 @@ void story_rebalance_of_copies(struct world *w)
     }
     story_settle(w);
     story_expect(w, world_wait(w, is_gathered, LOOK_MS, STEP_MS));
+}
+
+/* A host whose system disk hangs learns of revocations only from the answers to its own reports.
+ * If it cannot send any, it refuses users although it has a quorum, and its status must say so. */
+void story_uninformed_host(struct world *w)
+{
+    struct sim_host *leader = host_leader(w), *hung = story_follower(w);
+    story_upload(leader, 2);
+    story_settle(w);
+    strike_hang_system_disk(hung);
+    net_firewall(w, SIM_PORT_DATA, hung->n, BLOCK_OUT);
+    world_for(w, NOTICED_MS);
+    story_expect(w, !check_status_agrees(w));
+    mend_network(hung);
+    mend_disks(hung);
+    world_for(w, NOTICED_MS);
+    story_settle(w);
+    story_expect(w, check_status_agrees(w));
 }

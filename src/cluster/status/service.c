@@ -6,6 +6,8 @@
 static const char keystone_fails[] = "new tokens cannot be checked with Keystone";
 static const char disk_hangs[] = "requests may wait for a disk that hangs";
 static const char no_image_host[] = "no image host is up";
+static const char lacks_changes[] = "this host refuses users, because it lacks changes that the "
+                                    "others have";
 static const char removed[] = "this host was removed from the cluster";
 static const char no_metadata[] = "this host has not received the cluster's metadata yet";
 
@@ -42,6 +44,9 @@ static struct service_answer explain_login(const struct service_facts *f)
     }
     if (!alone && f->deaf_host_in_use && !f->keystone) {
         return partly("a host whose consensus port is blocked may refuse logins");
+    }
+    if (f->uninformed && !f->keystone) {
+        return partly(lacks_changes);
     }
     return yes(alone ? "logins are accepted without a quorum" : "logins are accepted");
 }
@@ -87,6 +92,9 @@ static struct service_answer explain_download(const struct service_facts *f)
     }
     if (f->hung_host_in_use) {
         return partly(disk_hangs);
+    }
+    if (f->uninformed) {
+        return partly(lacks_changes);
     }
     if (f->proven[SERVICE_LOGIN] != SERVICE_YES || explain_login(f).level != SERVICE_YES) {
         return partly("clients may need a token that they already have");
@@ -139,6 +147,9 @@ static struct service_answer explain_upload(const struct service_facts *f)
     }
     if (f->hung_host_in_use) {
         return partly(disk_hangs);
+    }
+    if (f->uninformed) {
+        return partly(lacks_changes);
     }
     if (f->proven[SERVICE_LOGIN] != SERVICE_YES) {
         return partly(keystone_fails);

@@ -42,6 +42,7 @@ struct service_facts {
     bool skips_host; /* uploads do without a host that runs */
     bool metadata_full;
     bool metadata_awaited;      /* this host has joined, and knows no host, user or image yet */
+    bool uninformed;            /* it waits in vain for changes that may revoke access */
     bool reports_outdated;      /* this host gets none from its leader */
     bool only_open_connections; /* they could carry an upload, and no new ones can be made */
     bool superseded, removed;

@@ -1,4 +1,4 @@
-/* Collections of many chunks, and of files that cannot be deleted. */
+/* Collections of many chunks, of files that cannot be deleted, and of a chunk that is put again. */
 #include "one_host.h"
 
 enum { SLICE = 64 };
@@ -49,4 +49,27 @@ static void files_that_cannot_be_deleted_are_tried_again(void **state)
     check_int(chunk_count(), 0);
 }
 
-TEST_MAIN(CASE(everything_loose_goes_at_once), CASE(files_that_cannot_be_deleted_are_tried_again))
+/* The put comes after each step of the collection in turn, and the steps of both mix at random. */
+static void a_chunk_that_is_put_while_it_is_collected_stays(void **state)
+{
+    (void)state;
+    enum { ROUNDS = 200, COLLECTION_STEPS = 10 };
+    for (unsigned n = 0; n < ROUNDS; n++) {
+        struct waiting collected = {0};
+        struct chunk_collect collect = {0};
+        leave(2 * n + 1, n, 1);
+        start_call(&e, chunk_collect, &collect, &collected);
+        for (unsigned step = 0; step < n % COLLECTION_STEPS; step++) {
+            (void)virtual_ready_step(&v);
+        }
+        check_ok(env_put(&e, 2 * n + 2, n));
+        virtual_until(&v, &collected.done);
+        check_ok(collected.status);
+        check(env_has_file(&e, n));
+        check_int(env_collect(&e), 0);
+        check_int(chunk_count(), n + 1);
+    }
+}
+
+TEST_MAIN(CASE(everything_loose_goes_at_once), CASE(files_that_cannot_be_deleted_are_tried_again),
+          CASE(a_chunk_that_is_put_while_it_is_collected_stays))

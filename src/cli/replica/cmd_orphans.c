@@ -111,6 +111,13 @@ static void ask_host(struct survey *s, const char *host, int64_t id)
     json_decref(answer);
 }
 
+/* Whether a host's answer, or its row, counts any orphan or fragment. */
+static bool counts_any(const json_t *figures)
+{
+    return json_int(figures, "count", 0) > 0 || json_int(figures, "pieces", 0) > 0 ||
+           json_int(figures, "chunks", 0) > 0;
+}
+
 /* A restore can make a witness of a host that has image data. */
 static bool witness_has_orphans(struct cli *cli, const char *host)
 {
@@ -118,10 +125,7 @@ static bool witness_has_orphans(struct cli *cli, const char *host)
     char_auto_t *name = connection_encode(host);
     json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v1/hosts/%.765s/orphans", name);
-    return connection_try(&cli->conn, "GET", path, NULL, &answer) == 200 &&
-           json_int(answer, "count", 0) + json_int(answer, "pieces", 0) +
-                   json_int(answer, "chunks", 0) >
-               0;
+    return connection_try(&cli->conn, "GET", path, NULL, &answer) == 200 && counts_any(answer);
 }
 
 static int ask_hosts(struct survey *s)
@@ -181,6 +185,19 @@ bool cmd_orphans_print_sole(const json_t *answer)
 
 /* --- removing ------------------------------------------------------------------------------- */
 
+static bool has_listed_any(const struct survey *s, const char *host)
+{
+    json_t *row;
+    size_t i;
+    json_array_foreach(s->rows, i, row)
+    {
+        if (strcmp(json_str_or(row, "host", ""), host) == 0) {
+            return counts_any(row);
+        }
+    }
+    return false;
+}
+
 /* Each host refuses if its orphans are no longer those that it has listed. */
 static int remove_listed(struct survey *s)
 {
@@ -201,7 +218,9 @@ static int remove_listed(struct survey *s)
             return status < 0 || status == 503 ? CLI_UNAVAILABLE : CLI_FAILED;
         }
         if (!s->cli->json && !s->cli->quiet) {
-            (void)printf("The orphans of host %s were removed.\n", host);
+            (void)printf(has_listed_any(s, host) ? "The orphans of host %s were removed.\n"
+                                                 : "Host %s has listed no orphans.\n",
+                         host);
             (void)fflush(stdout);
         }
     }

@@ -79,6 +79,8 @@ def rolled_back_data_dir(site, results):
 def removal_is_undone(site, results):
     host, = site.cluster(1, **{**ONE, "trash_keep_ms": "1h"})
     backup, newer = host.backup("backup"), host.upload(1)
+    said = host.must("orphans", "--remove", "--yes")
+    results.check("no removal is reported for a host without orphans", "no orphans" in said and "removed" not in said, said)
     host.reset().start().must("restore", backup)
     said = host.must("orphans", "--remove", "--yes")
     digest = next(word for word in said.split() if len(word) == 64)

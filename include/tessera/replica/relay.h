@@ -4,11 +4,14 @@
 
 #include "tessera/replica.h"
 
+enum { REPLICA_RELAY_NOTES = 16384 }; /* 64 GiB of chunks, in 128 KiB */
+
 /* One for each host, zeroed at first. All its loops share it through replica_ctx.relay. */
 struct replica_relay {
     /* Returns the context of @loop, on that loop. NULL: the host is stopping. */
     struct replica_ctx *(*context)(void *arg, struct loop *loop);
     void *arg;
+    _Atomic uint64_t sent[REPLICA_RELAY_NOTES]; /* private to writer_relay.c */
 };
 
 /* Serves the peer call CHUNK_PULL. @relay must outlive the servers. */

@@ -1,5 +1,5 @@
 /* Two hosts hash each chunk of a piece. When the pieces become an image, hosts only compare, and
- * wrong bytes still become no copy. Host 1 receives the piece, and assembles the image. */
+ * wrong bytes still become no copy. Host 1 assembles the image, and usually receives the piece. */
 #include "cluster.h"
 
 #include <openssl/evp.h>
@@ -165,6 +165,22 @@ static void each_chunk_is_hashed_twice_and_leaves_its_receiver_once(void **state
     }
 }
 
+static void a_receiver_sends_no_chunk_again_if_another_host_assembles(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 8; seed++) {
+        unsigned image = images[seed % 2];
+        begin(seed, image);
+        struct chunk_id piece = cluster_store(&c, 2, image, SIZE, hosts, 2);
+        uint64_t sent = sim_peers_sent(c.peers, 2);
+        assemble(&piece, image);
+        check_int(hashed, 2 * STORED);
+        check_int(sim_peers_sent(c.peers, 2), sent);
+        check_replicas(image);
+        cluster_end(&c);
+    }
+}
+
 static void a_chunk_that_one_host_has_hashed_is_hashed_by_a_second(void **state)
 {
     (void)state;
@@ -283,6 +299,7 @@ static void a_wrong_frame_that_no_peer_needs_is_found_by_the_seal(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(each_chunk_is_hashed_twice_and_leaves_its_receiver_once),
+          cmocka_unit_test(a_receiver_sends_no_chunk_again_if_another_host_assembles),
           cmocka_unit_test(a_chunk_that_one_host_has_hashed_is_hashed_by_a_second),
           cmocka_unit_test(a_piece_that_has_rotted_on_either_host_is_read_from_the_other),
           cmocka_unit_test(wrong_bytes_of_the_host_that_has_the_piece_are_no_copy),

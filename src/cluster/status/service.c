@@ -231,6 +231,19 @@ static void limit_by_catalog(struct service *service, const struct service_facts
     }
 }
 
+/* A superseded host has a quorum and its images, but it answers every user with 503. The host that
+ * has taken over may serve them. */
+static void limit_by_takeover(struct service *service, const struct service_facts *facts)
+{
+    size_t first = facts->keystone ? SERVICE_DOWNLOAD : SERVICE_LOGIN;
+    for (size_t i = first; i < SERVICE_ADDRESS && facts->superseded; i++) {
+        if (service->answers[i].level == SERVICE_YES) {
+            service->answers[i] =
+                partly("this host refuses all users, because the other one has taken over");
+        }
+    }
+}
+
 /* Old reports prove nothing about other hosts. The holder of the virtual IP needs them only to
  * answer for uploads. */
 static void limit_by_reports(struct service *service, const struct service_facts *facts)
@@ -263,6 +276,7 @@ struct service service_assess(const struct service_facts *facts)
             service.answers[i] = (struct service_answer){proven, unproven[i][proven]};
         }
     }
+    limit_by_takeover(&service, facts);
     limit_by_address(&service, facts);
     limit_by_catalog(&service, facts);
     limit_by_reports(&service, facts);

@@ -93,6 +93,7 @@ def later_changes(site, results):
     results.check("a load balancer sends clients only to the other host", lib.wait_until(lambda: (balanced(old), balanced(new)) == ({503}, {200}), 30))
     results.equal("the old host's status names no admin endpoint", old.status()["admin_endpoint"], None)
     results.check("and sends clients to the other one", "clients must use the one that has taken over" in old.command("status")[1])
+    results.equal("it promises users nothing", [action for action, one in old.status()["service"].items() if one["answer"] == "yes"], [])
     code, said = old.command("cluster", "takeover", "--yes", "--accept-loss")
     results.check("it does not take over from a host that answers", code == 3 and "still answers" in said, said)
     new.kill()

@@ -64,6 +64,9 @@ static void each_fault_changes_its_own_answers(void **state)
     check_str(ANSWERS(.hung_host_in_use = true, .uninformed = true, .keystone = true), "yppy");
     check_str(ANSWERS(.uninformed = true), "pppy");
     check_str(ANSWERS(.uninformed = true, .keystone = true), "yppy");
+    check_str(ANSWERS(.superseded = true), "pppp");
+    check_str(ANSWERS(.superseded = true, .keystone = true), "yppp");
+    check_str(ANSWERS(.superseded = true, .room = ROOM_NONE), "ppnp");
     check_str(ANSWERS(.commits_hang = true), "yyny");
     check_str(ANSWERS(.commits_stall = true), "yyny");
     check_str(ANSWERS(.deaf_host_in_use = true), "pppy");

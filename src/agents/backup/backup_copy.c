@@ -1,5 +1,6 @@
 /* The threads share a cursor over all chunks of all images. Each takes the next run of missing
- * chunks, and reads, checks, compresses and writes it. So memory does not grow with the data. */
+ * chunks, and reads, checks, compresses and writes it. So memory does not grow with the
+ * data. They leave the syncs to the writer. */
 #include "agents/backup/backup_copy.h"
 
 #include <stdlib.h>
@@ -31,9 +32,10 @@ struct run {
 
 struct copying {
     struct backup_copy *copy;
+    struct backup_writer *writer;
     struct item *items;
     size_t count, room;
-    pthread_mutex_t lock; /* for all that follows, the items, and the counts of @copy */
+    pthread_mutex_t lock; /* for all that follows, the items, and the results in @copy */
     size_t at;
     uint32_t next; /* chunk of items[at] */
     int64_t passed, total;
@@ -87,7 +89,7 @@ static void release(struct item *item)
     }
 }
 
-static int store_manifest(struct backup_copy *copy, const struct manifest *m, struct err *err)
+static int store_manifest(struct copying *c, const struct manifest *m, struct err *err)
 {
     struct chunk_id id;
     char_auto_t *data = NULL;
@@ -96,9 +98,7 @@ static int store_manifest(struct backup_copy *copy, const struct manifest *m, st
     if (rv != 0) {
         return err_set(err, rv, "%s", err_text(rv));
     }
-    int64_t written =
-        backup_objects_put(copy->dir, &copy->unsynced, BACKUP_MANIFEST, &id, data, size, err);
-    return written < 0 ? (int)written : 0;
+    return backup_writer_put(c->writer, BACKUP_MANIFEST, &id, data, size, err);
 }
 
 static void load_manifest(struct copying *c, struct site_link *link, struct item *item)
@@ -115,7 +115,7 @@ static void load_manifest(struct copying *c, struct site_link *link, struct item
     } else if (!chunk_id_equal(&id, &item->manifest_id)) {
         (void)err_set(&err, TSR_ENOENT, "it got other data during the backup");
         fail_read(c, item, &err);
-    } else if (store_manifest(c->copy, &item->manifest, &err) != 0) {
+    } else if (store_manifest(c, &item->manifest, &err) != 0) {
         fail_all(c, &err);
     }
 }
@@ -136,8 +136,8 @@ static bool find_run(struct copying *c, struct item *item, struct run *out)
          c->next++) {
         const struct chunk_id *id = &m->chunks[c->next];
         bool wanted = !(c->next > 0 && chunk_id_equal(id, id - 1)) &&
-                      !id_set_has(c->copy->present, id) && !id_set_has(&c->copy->written, id) &&
-                      is_wanted(c, id);
+                      !id_set_has(c->copy->present, id) &&
+                      !backup_writer_has_chunk(c->writer, id) && is_wanted(c, id);
         if (!wanted && out->count > 0) {
             break;
         }
@@ -170,17 +170,6 @@ static bool take_run(struct copying *c, struct site_link *link, struct run *out)
 
 /* --- the threads ---------------------------------------------------------------------------- */
 
-static void note_written(struct copying *c, const struct chunk_id *id, int64_t file_size)
-{
-    (void)pthread_mutex_lock(&c->lock);
-    c->copy->chunks++;
-    c->copy->written_bytes += file_size;
-    if (id_set_add(&c->copy->written, id) != 0) {
-        tsr_out_of_memory();
-    }
-    (void)pthread_mutex_unlock(&c->lock);
-}
-
 static void copy_run(struct copying *c, struct site_link *link, const struct run *run, char *buffer)
 {
     const struct by_manifest from = {.link = link, .image = run->item->id, .for_backup = true};
@@ -193,14 +182,8 @@ static void copy_run(struct copying *c, struct site_link *link, const struct run
         const struct chunk_id *id = &m->chunks[run->first + n];
         size_t size = manifest_chunk_size(m, run->first + n);
         read_bytes += (int64_t)size;
-        if (is_wanted(c, id)) { /* another run may have had it too */
-            int64_t written =
-                backup_objects_put(c->copy->dir, &c->copy->unsynced, BACKUP_CHUNK, id,
-                                   buffer + (size_t)n * m->chunk_bytes, size, &unwritten);
-            if (written > 0) {
-                note_written(c, id, written);
-            }
-        }
+        (void)backup_writer_put(c->writer, BACKUP_CHUNK, id, buffer + (size_t)n * m->chunk_bytes,
+                                size, &unwritten);
     }
     (void)pthread_mutex_lock(&c->lock);
     c->copy->read_bytes += read_bytes;
@@ -230,22 +213,34 @@ static void work(void *arg)
     }
 }
 
+static int copy_items(struct copying *c, struct err *err)
+{
+    struct backup_copy *copy = c->copy;
+    int rv = backup_writer_start(copy->dir, &copy->unsynced, &copy->written, &c->writer, err);
+    if (rv != 0) {
+        return rv;
+    }
+    meter_start(&c->meter, "backed up", 0);
+    backup_threads_run(work, c);
+    rv = backup_writer_finish(c->writer, err);
+    meter_end(&c->meter);
+    if (rv != 0 || c->fatal.code == 0) {
+        return rv;
+    }
+    return err_set(err, c->fatal.code, "%s", c->fatal.msg);
+}
+
 int backup_copy_run(struct backup_copy *copy, const char *file, struct err *err)
 {
     struct copying c = {.copy = copy, .lock = PTHREAD_MUTEX_INITIALIZER};
     int rv = backup_dir_each_image(copy->dir, file, add_item, &c, err);
     if (rv == 0) {
-        meter_start(&c.meter, "backed up", 0);
-        backup_threads_run(work, &c);
-        meter_end(&c.meter);
+        rv = copy_items(&c, err);
     }
     if (c.at < c.count) {
         manifest_free(&c.items[c.at].manifest);
     }
     free(c.items);
-    if (c.fatal.code != 0) {
-        return err_set(err, c.fatal.code, "%s", c.fatal.msg);
-    }
     return rv == 0 && interrupt_came() ? err_set(err, TSR_ECANCELED, "the run was interrupted")
                                        : rv;
 }

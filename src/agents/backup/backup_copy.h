@@ -2,7 +2,7 @@
 #ifndef AGENTS_BACKUP_BACKUP_COPY_H
 #define AGENTS_BACKUP_BACKUP_COPY_H
 
-#include "agents/backup/backup_objects.h"
+#include "agents/backup/backup_writer.h"
 #include "tessera/base/id_set.h"
 #include "tessera/client.h"
 
@@ -14,8 +14,8 @@ struct backup_copy {
     /* The rest adds up over several runs. */
     json_t *reasons; /* an object of the caller: why an image could not be read, by its id */
     bool impatient;  /* data stayed unavailable once, so nobody waits for more of it */
-    int64_t chunks, read_bytes, written_bytes;
-    struct id_set written; /* the chunks; the caller clears it */
+    int64_t read_bytes;
+    struct backup_written written; /* the caller clears its set */
 };
 
 /* An image that cannot be read is no failure, so survey the backup @file afterwards. It fails if

@@ -103,8 +103,9 @@ static int claim_directory(struct data_run *r, struct err *err)
  * copy. Reading all files would take too long, and is left to `backup verify`. */
 static int check_changed_files(struct data_run *r, enum backup_kind kind, struct err *err)
 {
-    struct backup_scan scan = {
-        .dir = &r->dir, .since_us = backup_dir_last_run_us(&r->dir), .written = &r->copy.written};
+    struct backup_scan scan = {.dir = &r->dir,
+                               .since_us = backup_dir_last_run_us(&r->dir),
+                               .written = &r->copy.written.chunks};
     scan.skips[kind == BACKUP_CHUNK ? BACKUP_MANIFEST : BACKUP_CHUNK] = true;
     id_set_clear(&r->present);
     backup_scan_run(&scan);
@@ -144,9 +145,9 @@ static int copy_first(struct data_run *r, const char *part, struct err *err)
  * finds that an image was deleted or cannot be read, nobody looks at all files again. */
 static int copy_again(struct data_run *r, const char *part, struct err *err)
 {
-    id_set_clear(&r->copy.written);
+    id_set_clear(&r->copy.written.chunks);
     int rv = backup_copy_run(&r->copy, part, err);
-    if (r->copy.written.count > 0) {
+    if (r->copy.written.chunks.count > 0) {
         id_set_clear(&r->present);
     }
     return rv;
@@ -279,13 +280,13 @@ int backup_data_create(struct backup_data *job)
     int opened =
         backup_dir_open(&r.dir, job->path, job->init ? BACKUP_DIR_INIT : BACKUP_DIR_WRITE, &err);
     int rv = opened == 0 ? run_locked(&r) : complain(&r, &err);
-    job->chunks = r.copy.chunks;
+    job->chunks = r.copy.written.count;
     job->read_bytes = r.copy.read_bytes;
-    job->written_bytes = r.copy.written_bytes;
+    job->written_bytes = r.copy.written.bytes;
     backup_dir_close(&r.dir);
     backup_survey_free(&r.survey);
     id_set_clear(&r.present);
-    id_set_clear(&r.copy.written);
+    id_set_clear(&r.copy.written.chunks);
     return rv;
 }
 

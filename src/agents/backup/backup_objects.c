@@ -8,11 +8,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "agents/batch/batch.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/scoped.h"
 #include "tessera/sys/compress.h"
-#include "tessera/sys/fs.h"
 
 enum { HEX = 2 * sizeof(struct chunk_id) };
 static const struct {
@@ -284,48 +284,40 @@ int backup_objects_prepare(const struct backup_dir *dir, struct backup_unsynced 
     return rv == 0 ? 0 : err_set(err, rv, "the folder tmp cannot be emptied: %s", err_text(rv));
 }
 
-/* A backup is rarely read, so it must not push the host's images out of the page cache. */
-static int write_synced(const char *path, const void *data, size_t size)
+static const char *temporary_path(const struct backup_dir *dir, const struct backup_temporary *t,
+                                  char out[USER_FILE_ROOM])
 {
-    struct fs *fs = fs_real();
-    struct fs_file *file = NULL;
-    int rv = fs_open(fs, path, FS_WRITE | FS_CREATE | FS_EXCL, &file);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = fs_pwrite(fs, file, data, size, 0);
-    if (rv == 0) {
-        rv = fs_sync(fs, file);
-    }
-    (void)posix_fadvise(fs_fd(fs, file), 0, 0, POSIX_FADV_DONTNEED);
-    fs_close(fs, file);
-    return rv;
+    (void)snprintf(out, USER_FILE_ROOM, "%s/tmp/%u", dir->path, t->number);
+    return out;
 }
 
-static int put_file(const struct backup_dir *dir, enum backup_kind kind, const struct chunk_id *id,
-                    const void *data, size_t size)
+static int explain_unwritten(int rv, enum backup_kind kind, const struct chunk_id *id,
+                             struct err *err)
+{
+    char name[BACKUP_OBJECT_NAME];
+    return err_set(err, rv, "%s cannot be written: %s", backup_objects_name(kind, id, name),
+                   err_text(rv));
+}
+
+static int write_temporary(const struct backup_dir *dir, const void *data, size_t size,
+                           struct backup_temporary *out)
 {
     static atomic_uint serial; /* the lock keeps other processes out */
-    char temporary[USER_FILE_ROOM], path[USER_FILE_ROOM];
-    int rv = fs_mkdir(fs_real(), folder_of(dir, kind, id->bytes[0], path));
-    if (rv != 0) {
-        return rv;
-    }
-    (void)snprintf(temporary, sizeof(temporary), "%s/tmp/%u", dir->path,
-                   atomic_fetch_add(&serial, 1));
-    rv = write_synced(temporary, data, size);
-    if (rv == 0) {
-        rv = fs_rename(fs_real(), temporary, path_of(dir, kind, id, path));
-    }
-    if (rv != 0) {
-        (void)fs_unlink(fs_real(), temporary);
+    struct fs *fs = fs_real();
+    char path[USER_FILE_ROOM];
+    *out = (struct backup_temporary){.number = atomic_fetch_add(&serial, 1), .size = (int64_t)size};
+    int rv =
+        fs_open(fs, temporary_path(dir, out, path), FS_WRITE | FS_CREATE | FS_EXCL, &out->file);
+    if (rv == 0 && (rv = fs_pwrite(fs, out->file, data, size, 0)) != 0) {
+        fs_close(fs, out->file);
+        (void)fs_unlink(fs, path);
     }
     return rv;
 }
 
-int64_t backup_objects_put(const struct backup_dir *dir, struct backup_unsynced *unsynced,
-                           enum backup_kind kind, const struct chunk_id *id, const void *data,
-                           size_t size, struct err *err)
+int backup_objects_write(const struct backup_dir *dir, enum backup_kind kind,
+                         const struct chunk_id *id, const void *data, size_t size,
+                         struct backup_temporary *out, struct err *err)
 {
     char name[BACKUP_OBJECT_NAME];
     char_auto_t *frame = NULL;
@@ -338,23 +330,42 @@ int64_t backup_objects_put(const struct backup_dir *dir, struct backup_unsynced 
                        backup_objects_name(kind, id, name));
     }
     if (rv == 0) {
+        rv = write_temporary(dir, frame != NULL ? frame : data, file_size, out);
+    }
+    return rv == 0 ? 0 : explain_unwritten(rv, kind, id, err);
+}
+
+int backup_objects_commit(const struct backup_dir *dir, struct backup_unsynced *unsynced,
+                          enum backup_kind kind, const struct chunk_id *id,
+                          const struct backup_temporary *temporary, struct err *err)
+{
+    struct fs *fs = fs_real();
+    char from[USER_FILE_ROOM], to[USER_FILE_ROOM];
+    (void)temporary_path(dir, temporary, from);
+    int rv = fs_sync(fs, temporary->file);
+    /* A backup is rarely read, so it must not push the host's images out of the page cache. */
+    (void)posix_fadvise(fs_fd(fs, temporary->file), 0, 0, POSIX_FADV_DONTNEED);
+    fs_close(fs, temporary->file);
+    if (rv == 0) {
         atomic_store(&unsynced->folders[kind][id->bytes[0]], true);
-        rv = put_file(dir, kind, id, frame != NULL ? frame : data, file_size);
+        rv = fs_mkdir(fs, folder_of(dir, kind, id->bytes[0], to));
+    }
+    if (rv == 0) {
+        rv = fs_rename(fs, from, path_of(dir, kind, id, to));
     }
     if (rv != 0) {
-        return err_set(err, rv, "%s cannot be written: %s", backup_objects_name(kind, id, name),
-                       err_text(rv));
+        (void)fs_unlink(fs, from);
+        return explain_unwritten(rv, kind, id, err);
     }
     backup_objects_note_readable(dir, kind, id);
-    return (int64_t)file_size;
+    return 0;
 }
 
 /* Some network file systems cannot sync a directory, and need not. */
-static int sync_folder(const char *path, bool optional, struct err *err)
+static int sync_folder(const char *path)
 {
     int rv = fs_sync_dir(fs_real(), path);
-    bool fine = rv == 0 || rv == TSR_EINVAL || (optional && rv == TSR_ENOENT);
-    return fine ? 0 : err_set(err, rv, "a folder cannot be synced: %s", err_text(rv));
+    return rv == TSR_EINVAL ? 0 : rv;
 }
 
 /* Another program may have put files there, as when somebody has copied the directory. */
@@ -364,29 +375,52 @@ static bool has_changed(const char *folder, int64_t since_us)
     return stat(folder, &st) == 0 ? backup_dir_time_us(&st.st_ctim) >= since_us : errno != ENOENT;
 }
 
+struct syncing {
+    const struct backup_dir *dir;
+    const struct backup_unsynced *unsynced;
+    int64_t last_run_us;
+    atomic_int failure;
+};
+
+/* The items are the folders of chunks, and then those of manifests. */
+static enum batch_result sync_if_changed(void *arg, struct batch_item item)
+{
+    struct syncing *s = arg;
+    char path[USER_FILE_ROOM];
+    enum backup_kind kind = item.number < BACKUP_FOLDERS ? BACKUP_CHUNK : BACKUP_MANIFEST;
+    unsigned folder = (unsigned)(item.number % BACKUP_FOLDERS);
+    (void)folder_of(s->dir, kind, folder, path);
+    bool changed = s->unsynced->all || atomic_load(&s->unsynced->folders[kind][folder]) ||
+                   has_changed(path, s->last_run_us);
+    int rv = changed ? sync_folder(path) : 0;
+    if (rv == 0 || rv == TSR_ENOENT) {
+        return BATCH_DONE;
+    }
+    atomic_store(&s->failure, rv);
+    return BATCH_STOP;
+}
+
 int backup_objects_sync(const struct backup_dir *dir, const struct backup_unsynced *unsynced,
                         struct err *err)
 {
     char path[USER_FILE_ROOM];
-    int64_t last_run_us = backup_dir_last_run_us(dir);
-    for (enum backup_kind kind = BACKUP_CHUNK; kind <= BACKUP_MANIFEST; kind++) {
-        int rv = sync_folder(backup_dir_path(dir, kinds[kind].folder, path), false, err);
-        for (unsigned folder = 0; rv == 0 && folder < BACKUP_FOLDERS; folder++) {
-            (void)folder_of(dir, kind, folder, path);
-            if (unsynced->all || atomic_load(&unsynced->folders[kind][folder]) ||
-                has_changed(path, last_run_us)) {
-                rv = sync_folder(path, true, err);
-            }
-        }
-        if (rv != 0) {
-            return rv;
-        }
+    struct syncing s = {
+        .dir = dir, .unsynced = unsynced, .last_run_us = backup_dir_last_run_us(dir)};
+    batch_run(&(struct batch){.name = "sync",
+                              .count = array_len(kinds) * BACKUP_FOLDERS,
+                              .threads = BACKUP_SYNCS_AT_ONCE,
+                              .work = sync_if_changed,
+                              .arg = &s});
+    int rv = atomic_load(&s.failure);
+    for (size_t kind = 0; rv == 0 && kind < array_len(kinds); kind++) {
+        rv = sync_folder(backup_dir_path(dir, kinds[kind].folder, path));
     }
-    int rv = sync_folder(dir->path, false, err);
-    if (rv == 0) { /* a marker that stays only costs the next run its syncs */
-        (void)fs_unlink(fs_real(), backup_dir_path(dir, unsynced_marker, path));
+    if (rv != 0 || (rv = sync_folder(dir->path)) != 0) {
+        return err_set(err, rv, "a folder cannot be synced: %s", err_text(rv));
     }
-    return rv;
+    /* A marker that stays only costs the next run its syncs. */
+    (void)fs_unlink(fs_real(), backup_dir_path(dir, unsynced_marker, path));
+    return 0;
 }
 
 int backup_objects_set_aside(const struct backup_dir *dir, enum backup_kind kind,

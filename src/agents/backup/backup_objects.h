@@ -9,6 +9,7 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/id_set.h"
 #include "tessera/model/manifest.h"
+#include "tessera/sys/fs.h"
 
 enum backup_kind { BACKUP_CHUNK, BACKUP_MANIFEST };
 enum { BACKUP_OBJECT_NAME = 96 };
@@ -54,21 +55,36 @@ int backup_objects_each(const struct backup_dir *dir, enum backup_kind kind, uns
 
 /* --- writing -------------------------------------------------------------------------------- */
 
+/* A sync mostly waits, and a file system commits those together that wait at the same time. */
+enum { BACKUP_SYNCS_AT_ONCE = 16 };
+
 /* The folders whose names may not be durable yet. */
 struct backup_unsynced {
     bool all; /* an earlier run did not finish */
     atomic_bool folders[BACKUP_MANIFEST + 1][BACKUP_FOLDERS];
 };
 
-/* Makes the folders, and removes the temporary files of killed runs. Call it before the first put,
- * and again after backup_objects_sync. */
+/* An open file in the folder `tmp`, which is written but not synced. */
+struct backup_temporary {
+    struct fs_file *file;
+    unsigned number;
+    int64_t size;
+};
+
+/* Makes the folders, and removes the temporary files of killed runs. Call it before the first
+ * write, and again after backup_objects_sync. */
 int backup_objects_prepare(const struct backup_dir *dir, struct backup_unsynced *out,
                            struct err *err);
-/* Stores the plain @data, whose digest is @id. Returns the size of the file. Its name is durable
- * after backup_objects_sync. */
-int64_t backup_objects_put(const struct backup_dir *dir, struct backup_unsynced *unsynced,
-                           enum backup_kind kind, const struct chunk_id *id, const void *data,
-                           size_t size, struct err *err);
+/* Writes the file for the plain @data, whose digest is @id. At 0, backup_objects_commit must
+ * follow. */
+int backup_objects_write(const struct backup_dir *dir, enum backup_kind kind,
+                         const struct chunk_id *id, const void *data, size_t size,
+                         struct backup_temporary *out, struct err *err);
+/* Syncs and closes the file, and then gives it its name, which is durable after
+ * backup_objects_sync. If that fails, the file is removed. */
+int backup_objects_commit(const struct backup_dir *dir, struct backup_unsynced *unsynced,
+                          enum backup_kind kind, const struct chunk_id *id,
+                          const struct backup_temporary *temporary, struct err *err);
 /* Makes all names durable, also those that a killed run or another program has left. */
 int backup_objects_sync(const struct backup_dir *dir, const struct backup_unsynced *unsynced,
                         struct err *err);

@@ -1,5 +1,6 @@
 /* Works on several items at once, so that the round trips and syncs of one overlap those of the
- * others. A restore, a mirror and a migration use it for their images.
+ * others. A restore, a mirror and a migration use it for their images, and a backup for its
+ * folders.
  *
  * Items that run together compete for room and quotas, so one may fail only because of its company.
  * It can ask to be repeated alone, which happens when the others have ended. */

@@ -27,6 +27,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/sparse.h"
 #include "tessera/replica.h"
+#include "tessera/replica/writer_refill.h"
 #include "tessera/sys/digest_pool.h"
 
 enum {
@@ -97,7 +98,8 @@ static bool window_is_full(const struct replica_writer *w)
     if (wide) {
         return w->held >= WIDE_BUFFERS_MAX || writer_digests_backlog(w) >= WIDE_BACKLOG_MAX;
     }
-    return w->held >= (w->chain_count < 2 ? PIECE_BUFFERS_MAX : BUFFERS_MAX) ||
+    bool is_piece = w->chain_count < 2 && !w->refills;
+    return w->held >= (is_piece ? PIECE_BUFFERS_MAX : BUFFERS_MAX) ||
            writer_digests_backlog(w) >= DIGEST_BACKLOG_MAX;
 }
 
@@ -354,6 +356,15 @@ static void note_pace(struct replica_writer *w, size_t before)
 bool writer_feed_empty(const struct replica_writer *w)
 {
     return w->rest.size == 0 && w->spill.size == 0 && !w->spill_busy;
+}
+
+void replica_writer_refills(struct replica_writer *w)
+{
+    tsr_assert(w->received == 0);
+    w->refills = true;
+    for (size_t i = 0; i < w->host_count; i++) {
+        w->hosts[i].ask = w->hosts[i].spare;
+    }
 }
 
 void replica_writer_next_is(struct replica_writer *w, const struct chunk_id *chunk)

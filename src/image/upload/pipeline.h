@@ -54,6 +54,7 @@ struct pipeline_options {
     enum pipeline_data data;
     bool chunk_digests; /* the SHA-256 of a piece is that of the names of its chunks */
     bool without_runs;  /* as in replica_writer_options */
+    bool refills;       /* see replica_writer_refills */
     bool admitted;      /* the image had this data before, so image_size_cap does not apply */
     /* Not NULL: the bytes are the stored form of this image, which is checked after the seal. */
     const struct image_stored_form *stored_form;

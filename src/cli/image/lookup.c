@@ -15,12 +15,16 @@
 
 enum { MATCHES_SHOWN = 5 };
 
-/* Whether there is an image with this id, or nobody can say. */
-static bool is_id(struct cli *cli, const char *word)
+/* Whether there is an image with this id, or nobody can say. *@image_out gets its record, or NULL.
+ */
+static bool is_id(struct cli *cli, const char *word, json_t **image_out)
 {
     char path[64];
+    json_auto_t *answer = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.36s", word);
-    return uuid_valid(word) && connection_try(&cli->conn, "GET", path, NULL, NULL) != 404;
+    int status = uuid_valid(word) ? connection_try(&cli->conn, "GET", path, NULL, &answer) : 404;
+    *image_out = status == 200 ? json_incref(answer) : NULL;
+    return status != 404;
 }
 
 /* The lists in which a name is looked up, as parameters. Every member of every project may make a
@@ -252,12 +256,12 @@ static int find_named(struct cli *cli, enum lookup_purpose purpose, const char *
 }
 
 /* An image may be called like the id of another one, say of the one that it was copied from. So an
- * id comes first, then a name, and then a part of an id. */
-int lookup_id(struct cli *cli, enum lookup_purpose purpose, const char *word,
-              char id_out[CLI_IMAGE_ID])
+ * id comes first, then a name, and then a part of an id. *@image_out is as with is_id. */
+static int find(struct cli *cli, enum lookup_purpose purpose, const char *word,
+                char id_out[CLI_IMAGE_ID], json_t **image_out)
 {
     id_out[0] = '\0';
-    if (is_id(cli, word)) {
+    if (is_id(cli, word, image_out)) {
         (void)str_copy(id_out, CLI_IMAGE_ID, word);
         return CLI_OK;
     }
@@ -292,12 +296,19 @@ int lookup_id(struct cli *cli, enum lookup_purpose purpose, const char *word,
     return CLI_OK;
 }
 
+int lookup_id(struct cli *cli, enum lookup_purpose purpose, const char *word,
+              char id_out[CLI_IMAGE_ID])
+{
+    json_auto_t *image = NULL;
+    return find(cli, purpose, word, id_out, &image);
+}
+
 int lookup_record(struct cli *cli, enum lookup_purpose purpose, const char *word,
                   json_t **image_out)
 {
     char id[CLI_IMAGE_ID], path[64];
-    int rv = lookup_id(cli, purpose, word, id);
-    if (rv != CLI_OK) {
+    int rv = find(cli, purpose, word, id, image_out);
+    if (rv != CLI_OK || *image_out != NULL) {
         return rv;
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%s", id);

@@ -22,6 +22,7 @@
 #include "daemon/cache/upload_notes.h"
 #include "daemon/cache/upload_window.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -29,8 +30,9 @@
 #include "tessera/http/caller.h"
 #include "tessera/image/stream.h"
 
-enum { UPLOADS_MAX = 16 }; /* that hold memory; more are passed on */
-enum { POLL_MS = 200, RENEW_MS = 20000, CLOSE_MS = 3000, END_WAIT_MS = 15 * 60 * 1000 };
+enum { UPLOADS_MAX = 16 };                  /* that hold memory; more are passed on */
+enum { FIRST_POLL_MS = 20, POLL_MS = 200 }; /* the check often ends soon after the seal */
+enum { RENEW_MS = 20000, CLOSE_MS = 3000, END_WAIT_MS = 15 * 60 * 1000 };
 
 enum upload_state { BEGINNING, SENDING, SEALING, DROPPING, ENDING, EMPTY };
 
@@ -60,6 +62,7 @@ struct upload {
     bool has_pieces_out;          /* they keep the stream alive, so no renewal is due */
     int64_t stored, checked;
     uint64_t progress_ms; /* when the check, or the queue in which it waits, last moved */
+    uint64_t poll_ms;     /* the last pause between two questions about the check */
     char digest_hex[65];
     enum outcome outcome;
     struct http_kept_reply *reply;
@@ -259,7 +262,7 @@ static void on_sealed(void *arg, int status)
         finish(u);
     } else if (status == 202 && now - u->progress_ms < body_wait_ms(u)) {
         upload_notes_remove(u->role, u->grant); /* the hosts finish it without this cache */
-        timer_start(&u->timer, POLL_MS);
+        timer_start(&u->timer, backoff_next(&u->poll_ms, FIRST_POLL_MS, POLL_MS));
     } else {
         take_outcome(u, OUTCOME_UNKNOWN);
         fail(u);

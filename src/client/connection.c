@@ -1,5 +1,6 @@
 #include "tessera/client/connection.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +21,7 @@ void connection_keep_open(struct connection *conn)
 {
     if (conn->session == NULL && conn->socket == NULL) {
         conn->session = tsr_need(http_client_session_new());
+        http_client_session_replace_silent(conn->session);
     }
 }
 
@@ -240,12 +242,33 @@ static int refuse_dots(size_t dots, json_t **out)
     return 404;
 }
 
+/* Whether a request may use the kept connection, where it can arrive twice without our knowledge.
+ * That also rules out most PUTs and DELETEs: the second one could undo what somebody did in
+ * between, or be refused because of the first. */
+static bool is_safe_to_repeat(const char *method, const char *path)
+{
+    static const struct {
+        const char *method, *path;
+    } others[] = {
+        {"POST", "/v1/uploads/check"},
+        {"POST", "/v1/images/*/verify"},
+        {"DELETE", "/v1/jobs/verify-*"}, /* a verification ends its own entry in the list */
+    };
+    for (size_t n = 0; n < array_len(others); n++) {
+        if (strcmp(method, others[n].method) == 0 &&
+            fnmatch(others[n].path, path, FNM_PATHNAME) == 0) {
+            return true;
+        }
+    }
+    return strcmp(method, "GET") == 0;
+}
+
 int connection_try_with(struct connection *conn, enum retry_policy retry, const char *method,
                         const char *path, const json_t *body, json_t **out)
 {
     struct site site;
     struct site_link link = {.site = &site,
-                             .session = conn->session,
+                             .session = is_safe_to_repeat(method, path) ? conn->session : NULL,
                              .sends_password = conn->sends_password,
                              .retry = retry};
     struct http_client_request request = limits(conn);

@@ -40,9 +40,10 @@ struct connection {
 void connection_free(struct connection *conn);
 
 /* Otherwise each call connects anew, which over the network costs two more round trips and a TLS
- * handshake. Over the local socket it does nothing. libcurl sends a request again if a kept
- * connection ends without an answer, so this is only for calls that may be repeated. Copies of
- * @conn share the connection, so a copy for another thread must clear `session`. */
+ * handshake. Over the local socket it does nothing. A request is sent again if the kept connection
+ * ends or falls silent, so only those that are safe to repeat use it, and each change still has a
+ * connection of its own. Copies of @conn share the kept one, so a copy for another thread must
+ * clear `session`. */
 void connection_keep_open(struct connection *conn);
 /* Each call connects anew again. */
 void connection_close(struct connection *conn);

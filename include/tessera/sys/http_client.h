@@ -32,6 +32,11 @@ typedef bool (*http_client_address_fn)(void *arg, const struct sockaddr *address
 /* Connections that are kept from one call to the next, for one caller at a time (any thread). */
 struct http_client_session;
 struct http_client_session *http_client_session_new(void); /* NULL when out of memory */
+/* Call it before the first call. If a kept connection does not acknowledge a request, the request
+ * is then sent again on a new one, so that a host that has vanished costs little more than the
+ * connect timeout. Otherwise the call waits for as long as for a reply, which outlasts a longer
+ * outage of the link. All requests of the session must be safe to repeat, and have no read_body. */
+void http_client_session_replace_silent(struct http_client_session *session);
 void http_client_session_free(struct http_client_session *session);
 
 struct http_client_reply;

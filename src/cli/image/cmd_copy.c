@@ -137,6 +137,7 @@ int cmd_image_copy(struct cli *cli)
         (void)json_set_str(fields, "visibility", "private");
     }
     nova_values_warn(fields);
+    connection_keep_open(&cli->conn);
     int rv;
     if ((rv = cli_connect_image(cli)) != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK ||
         (rv = images_read(cli, cli->argv[0], &original)) != CLI_OK) {

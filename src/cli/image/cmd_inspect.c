@@ -218,9 +218,7 @@ int cmd_image_inspect(struct cli *cli)
     if (is_file) {
         return inspect_file(cli, cli->argv[0], format);
     }
-    if (!mark) {
-        connection_keep_open(&cli->conn);
-    }
+    connection_keep_open(&cli->conn);
     int rv = cli_connect(cli);
     if (rv == CLI_OK && id_part) {
         rv = cli_take_image(cli);

@@ -284,6 +284,7 @@ int cmd_image_upload(struct cli *cli)
     o.unpack = o.unpack || wants_unpacking(cli, &o, fields);
     o.rewrites = o.convert == NULL && !is_signed(fields) &&
                  (o.format == NULL || strcmp(o.format, "vmdk") == 0);
+    connection_keep_open(&cli->conn);
     appliance_step *step = from_url_is_web(o.source) ? from_url_import : upload_file;
     int rv = appliance_upload(cli, &o, fields, step, images);
     if (rv == CLI_OK && o.replaces) {

@@ -117,7 +117,6 @@ int pieces_refused(const struct pieces *p, int status, const json_t *answer)
 static int wait_checked(struct pieces *p, struct meter *meter)
 {
     meter_set(meter, json_int(p->upload, "bytes_checked", 0), p->size);
-    connection_keep_open(p->conn); /* a handshake costs both sides far more than the question */
     unsigned pause = CHECK_FIRST_MS + p->looks++ * CHECK_STEP_MS;
     retry_pause(pause < PAUSE_MS ? pause : PAUSE_MS);
     return 0;
@@ -318,7 +317,6 @@ int pieces_send(struct pieces *p, bool *useless_out)
         rv = take_turn(p, &checking, useless_out);
     }
     meter_end(&checking);
-    connection_close(p->conn);
     if (rv == 0) {
         rv = compare_result(p);
     }

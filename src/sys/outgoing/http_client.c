@@ -36,6 +36,9 @@ enum {
      * Probes without an answer end it only after the usual stall time. */
     KEEPALIVE_S = 3,
     KEEPALIVE_PROBES = CLIENT_STALL_MS / 1000 / KEEPALIVE_S,
+    /* One retransmission may be a lost packet. The kernel spaces them by the link's round trip. */
+    SILENT_RETRANSMISSIONS = 2,
+    SESSION_SOCKETS = 8,  /* libcurl keeps five connections, and may try two addresses at once */
     CURL_TOO_LARGE = 100, /* CURLE_TOO_LARGE, which libcurl has since 8.6 */
     /* Numbers, because old headers lack the first name and new ones deprecate the second. */
     OPTION_PROTOCOLS_STR = CURLOPTTYPE_STRINGPOINT + 318, /* since 7.85 */
@@ -45,6 +48,9 @@ enum {
 struct http_client_session {
     CURL *curl; /* its connections live longer than a call and its options */
     int socket; /* of the newest one */
+    bool replaces_silent;
+    int open[SESSION_SOCKETS]; /* if it does: the sockets of all its connections */
+    size_t open_count;
 };
 
 struct call {
@@ -59,6 +65,8 @@ struct call {
     bool head_ended;           /* the final head has arrived completely */
     bool refused;              /* an address was refused */
     bool tried;                /* another one was not */
+    bool connected;            /* it has not used a kept connection, or no longer does */
+    bool kept_is_silent;
 };
 
 static void curl_start(void)
@@ -158,6 +166,33 @@ static int seek_cb(void *arg, curl_off_t offset, int origin)
     return CURL_SEEKFUNC_OK;
 }
 
+static bool replaces_silent(const struct http_client_session *session)
+{
+    return session != NULL && session->replaces_silent;
+}
+
+/* Whether the request went into a kept connection, and its peer's machine does not acknowledge it.
+ * The kernel does that even for a process that is slow or paused. TCP_USER_TIMEOUT would also end
+ * calls that have arrived, if the link drops out while they wait for their reply.
+ *
+ * libcurl does not say which connection a call uses, but the idle ones have nothing to send. */
+static bool kept_is_silent(const struct call *call)
+{
+    const struct http_client_session *session = call->request->session;
+    if (!replaces_silent(session) || call->connected || call->reply->headers.size > 0) {
+        return false;
+    }
+    for (size_t n = 0; n < session->open_count; n++) {
+        struct tcp_info info = {0};
+        socklen_t size = sizeof info;
+        if (getsockopt(session->open[n], IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+            info.tcpi_retransmits >= SILENT_RETRANSMISSIONS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int progress_cb(void *arg, curl_off_t received_total, curl_off_t received,
                        curl_off_t sent_total, curl_off_t sent)
 {
@@ -170,7 +205,8 @@ static int progress_cb(void *arg, curl_off_t received_total, curl_off_t received
         call->status = TSR_ECANCELED;
         return 1;
     }
-    return 0;
+    call->kept_is_silent = call->kept_is_silent || kept_is_silent(call);
+    return call->kept_is_silent;
 }
 
 /* The only place where connections of a call begin. */
@@ -189,12 +225,17 @@ static curl_socket_t socket_cb(void *arg, curlsocktype purpose, struct curl_sock
 /* Has no effect on a local socket, whose host cannot be lost. */
 static int socket_options_cb(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
-    const struct call *call = arg;
+    struct call *call = arg;
+    struct http_client_session *session = call->request->session;
     const int on = 1, seconds = KEEPALIVE_S, probes = KEEPALIVE_PROBES;
     unsigned ms = (unsigned)call->request->send_timeout_ms;
     (void)purpose;
-    if (call->request->session != NULL) {
-        call->request->session->socket = fd;
+    call->connected = true;
+    if (session != NULL) {
+        session->socket = fd;
+        if (session->replaces_silent && session->open_count < SESSION_SOCKETS) {
+            session->open[session->open_count++] = fd;
+        }
     }
     (void)setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
@@ -202,6 +243,18 @@ static int socket_options_cb(void *arg, curl_socket_t fd, curlsocktype purpose)
     (void)setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
     (void)setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof ms);
     return CURL_SOCKOPT_OK;
+}
+
+static int socket_close_cb(void *arg, curl_socket_t fd)
+{
+    struct http_client_session *session = arg;
+    for (size_t n = 0; n < session->open_count; n++) {
+        if (session->open[n] == fd) {
+            session->open[n] = session->open[--session->open_count];
+            break;
+        }
+    }
+    return close(fd);
 }
 
 /* The cluster's authority also signs for caches (peer_cert_name), which must not learn the secret
@@ -454,7 +507,11 @@ static bool set_all(struct call *call, char error[CURL_ERROR_SIZE])
     if (ok && r->address_allowed != NULL) {
         ok = SET(CURLOPT_OPENSOCKETFUNCTION, socket_cb) && SET(CURLOPT_OPENSOCKETDATA, call);
     }
-    if (ok && (r->progress != NULL || r->stop != NULL)) {
+    if (ok && replaces_silent(r->session)) {
+        ok = SET(CURLOPT_CLOSESOCKETFUNCTION, socket_close_cb) &&
+             SET(CURLOPT_CLOSESOCKETDATA, r->session);
+    }
+    if (ok && (r->progress != NULL || r->stop != NULL || replaces_silent(r->session))) {
         ok = SET(CURLOPT_NOPROGRESS, 0L) && SET(CURLOPT_XFERINFOFUNCTION, progress_cb) &&
              SET(CURLOPT_XFERINFODATA, call);
     }
@@ -563,6 +620,11 @@ struct http_client_session *http_client_session_new(void)
     return session;
 }
 
+void http_client_session_replace_silent(struct http_client_session *session)
+{
+    session->replaces_silent = true;
+}
+
 int http_client_session_socket(const struct http_client_session *session)
 {
     return session != NULL ? session->socket : -1;
@@ -585,6 +647,19 @@ static void handle_done(struct http_client_session *session, CURL *curl)
     }
 }
 
+/* Nothing of a reply has come through a silent connection, so the call can begin again. */
+static CURLcode perform(struct call *call)
+{
+    CURL *curl = call->curl;
+    CURLcode result = curl_easy_perform(curl);
+    if (result != CURLE_ABORTED_BY_CALLBACK || !call->kept_is_silent || call->status != 0) {
+        return result;
+    }
+    call->kept_is_silent = false;
+    call->body_at = 0;
+    return SET(CURLOPT_FRESH_CONNECT, 1L) ? curl_easy_perform(curl) : result;
+}
+
 int http_client_call(const struct http_client_request *request, struct http_client_reply *reply,
                      struct err *err)
 {
@@ -599,7 +674,7 @@ int http_client_call(const struct http_client_request *request, struct http_clie
     int status = TSR_EINVAL;
     CURLcode result = CURLE_OK;
     if (set_all(&call, error)) {
-        result = curl_easy_perform(call.curl);
+        result = perform(&call);
         status = result != CURLE_OK && call.status != 0 ? call.status : code_of(result);
         if (head_too_large(&call, result)) {
             call.head_over = true;

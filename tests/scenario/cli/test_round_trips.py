@@ -1,37 +1,32 @@
-"""Commands that only read make their calls on one connection, and `image verify` reads several small images at once."""
+"""Commands read on one connection, a change has a connection of its own, and `image verify` reads several small images at once."""
 import collections
 import json
 import os
 import pathlib
 import re
 import signal
-import subprocess
 import threading
 
 import lib
 from lib import mirrors
 from lib.data_files import CHUNK, files, flip
-from lib.token_door import Door
+from lib.token_door import LOGIN, CountingDoor
 
 AT_ONCE, SMALL = 8, 20
 
 
-class Watcher(Door):
-    """Counts connections, and notes which images are read together. `before_read(image)` runs before a host is asked to read one."""
+class Watcher(CountingDoor):
+    """Notes which images are read together. `before_read(image)` runs before a host is asked to read one."""
 
     def __init__(self, cluster, before_read=lambda image: None):
-        self.connections, self.before_read = 0, before_read
+        self.before_read = before_read
         self.reading, self.companies, self.reads = set(), [], collections.Counter()
-        super().__init__(cluster, "never")
-
-    def process_request(self, *request):
-        self.connections += 1
-        super().process_request(*request)
+        super().__init__(cluster)
 
     def answer(self, method, path, body, headers):
         read = re.fullmatch(r"/v1/images/(.*)/verify", path)
-        if not read:  # the door collects each reply, and a download would ask again if that had compressed records
-            return super().answer(method, path, body, {name: value for name, value in headers.items() if name != "X-Tessera-Encoding"})
+        if not read:
+            return super().answer(method, path, body, headers)
         with self.lock:
             self.reading.add(read[1])
             self.companies.append(set(self.reading))
@@ -41,17 +36,6 @@ class Watcher(Door):
             self.reading.remove(read[1])
             self.reads[read[1]] += 1
         return reply
-
-    def start(self, *words):
-        return subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--url", self.url, *words], cwd=self.cluster.dir, text=True,
-                                env=self.cluster.environment("host1", OS_AUTH_URL=f"{self.url}/identity/v3"),
-                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-
-    def run(self, *words):
-        """(exit code, output, errors)"""
-        process = self.start(*words)
-        out, err = process.communicate(timeout=200)
-        return process.returncode, out, err
 
 
 class Limiter(Watcher):
@@ -75,14 +59,60 @@ class Limiter(Watcher):
             self.second.release()
 
 
+class Loser(CountingDoor):
+    """Passes on the first request that matches `pattern`, and hangs up in place of its reply."""
+
+    def __init__(self, cluster, pattern):
+        self.pattern = pattern
+        super().__init__(cluster)
+
+    def answer(self, method, path, body, headers):
+        reply = super().answer(method, path, body, headers)
+        if re.fullmatch(self.pattern, f"{method} {path}") and self.count(self.pattern) == 1:
+            raise ConnectionAbortedError
+        return reply
+
+
 def one_connection(cluster, results, image, data):
     for words in (("download", image, "--file", "got"), ("export", image, "exported"), ("inspect", "--all")):
         with Watcher(cluster) as watcher:
             code, _, err = watcher.run("image", *words)
         results.check(f"image {words[0]} succeeds", code == 0, err)
-        results.equal("on one connection, with its login", watcher.connections, 1)
+        results.equal("on one connection, with its login", len(watcher.connections), 1)
+        results.check("and it reads the record only once", words[0] == "inspect" or watcher.count(f"GET /v2/images/{image}") == 1, str(watcher.connections))
     for name in ("got", "exported/data"):
         results.check(f"{name} has the data", pathlib.Path(cluster.dir, name).read_bytes() == data)
+
+
+def making_commands(image):
+    """Each with the number of its changes. They use the files of one_connection."""
+    return ((("copy", image, "--name", "copy"), 2), (("import", "exported", "--new-id"), 2), (("upload", "got", "--name", "upload"), 2))
+
+
+def is_change(request):
+    return not request.startswith("GET ") and request not in (LOGIN, "POST /v1/uploads/check")
+
+
+def changes_apart(cluster, results, image):
+    for words, changes in making_commands(image):
+        with CountingDoor(cluster) as door:
+            code, _, err = door.run("image", *words)
+        results.check(f"image {words[0]} succeeds", code == 0, err)
+        results.equal("the connection of its login has no change", list(filter(is_change, door.connections[0])), [])
+        results.check("each other one has a single change", [list(map(is_change, requests)) for requests in door.connections[1:]] == [[True]] * changes,
+                      str(door.connections))
+
+
+def lost_replies(cluster, results, image):
+    creation = r"POST /v2/images(\?.*)?"
+    for words, _ in making_commands(image):
+        with Loser(cluster, creation) as loser:
+            code, _, err = loser.run("image", *words)
+        results.equal(f"image {words[0]} does not make its image again when the reply is lost", loser.count(creation), 1)
+        results.check("and says that the outcome is unknown", code == 4 and "it is unknown whether" in err, err)
+    with Loser(cluster, "GET /v2/images/.*") as loser:
+        code, _, err = loser.run("image", "upload", "got", "--name", "upload")
+    results.check("a read whose reply is lost is repeated", code == 0 and loser.connections[0][-1] == loser.connections[-1][0], err + str(loser.connections))
 
 
 def several_at_once(cluster, results, listed, large):
@@ -98,7 +128,7 @@ def several_at_once(cluster, results, listed, large):
     results.equal("each of them on both hosts", [image for image in listed if watcher.reads[image] < 2], [])
     results.equal("eight small ones at once", max(map(len, watcher.companies)), AT_ONCE)
     results.equal("the large one alone", {len(company) for company in watcher.companies if large in company}, {1})
-    results.equal("on eight connections", watcher.connections, AT_ONCE)
+    results.equal("on eight connections", len(watcher.connections), AT_ONCE)
 
 
 def limited(cluster, results, listed):
@@ -146,6 +176,8 @@ def body(cluster, results):
     limited(cluster, results, [image for image in listed if image != images[3]])
     interrupted(cluster, results, listed)
     damaged(cluster, results, [image for image in listed if image != images[3]])
+    changes_apart(cluster, results, images[0])
+    lost_replies(cluster, results, images[0])
 
 
 if __name__ == "__main__":

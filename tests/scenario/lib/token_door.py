@@ -3,10 +3,14 @@ import datetime
 import http.client
 import http.server
 import json
+import os
 import re
+import subprocess
 import threading
 import time
 import urllib.parse
+
+import lib
 
 LOGIN = "POST /identity/v3/auth/tokens"
 SHORT_LIFE_S = 2
@@ -81,6 +85,38 @@ class Door(http.server.ThreadingHTTPServer):
             data = self.note_login(reply_headers["X-Subject-Token"], data)
         self.end_tokens(request)
         return status, reply_headers, data
+
+
+class CountingDoor(Door):
+    """Ends no tokens. It runs the command through itself, and notes the requests of each connection as "METHOD PATH"."""
+
+    def __init__(self, cluster):
+        self.connections, self.current = [], threading.local()
+        super().__init__(cluster, "never")
+
+    def finish_request(self, request, client_address):
+        self.current.requests, self.current.port = [], client_address[1]
+        self.connections.append(self.current.requests)
+        super().finish_request(request, client_address)
+
+    def answer(self, method, path, body, headers):
+        self.current.requests.append(f"{method} {path}")
+        # The door collects each reply, and a download would ask again if that had compressed records.
+        return super().answer(method, path, body, {name: value for name, value in headers.items() if name != "X-Tessera-Encoding"})
+
+    def count(self, pattern):
+        return sum(bool(re.fullmatch(pattern, request)) for requests in self.connections for request in requests)
+
+    def start(self, *words):
+        return subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--url", self.url, *words], cwd=self.cluster.dir, text=True,
+                                env=self.cluster.environment("host1", OS_AUTH_URL=f"{self.url}/identity/v3", OS_CACERT=os.path.join(self.cluster.dir, "ca.pem")),
+                                stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def run(self, *words):
+        """(exit code, output, errors)"""
+        process = self.start(*words)
+        out, err = process.communicate(timeout=200)
+        return process.returncode, out, err
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

@@ -34,6 +34,7 @@ static int64_t delete_on_disks(struct disks *set, const struct chunk_id *id)
         struct disk *disk = all.at[i];
         int64_t freed = disk->health == DISK_OK ? trash_store_delete_damaged(disk->store, id) : 0;
         disk->available += freed;
+        disk->vacated += freed;
         sum += freed;
     }
     return sum;

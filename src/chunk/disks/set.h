@@ -52,6 +52,7 @@ struct disk {
     atomic_uint unscanned;    /* how many of its shards are */
     atomic_uint writing;      /* puts of chunks that are under way */
     atomic_llong total, available;
+    atomic_llong vacated; /* by damaged files; chunks may take it even within the reserve */
     atomic_ullong device, pool, failed_at_ms, counts[2], errors, scrubbed_chunks, scrubbed_bytes;
     uint64_t write_probe_ms;     /* with `changing`: when the next one is due */
     struct fs_refusals refusals; /* with `changing`: those that still hold */

@@ -152,6 +152,12 @@ bool disk_takes(const struct disks *set, const struct disk *disk, enum chunk_kin
                                   : !disk->draining && !(disk->is_blobs && set->volumes_wanted);
 }
 
+static int64_t room_for_chunks(const struct disks *set, const struct disk *disk)
+{
+    int64_t room = disk->available - set->options.reserve_bytes, vacated = disk->vacated;
+    return vacated > 0 && vacated > room ? vacated : room;
+}
+
 /* Draws a disk with a chance in proportion to its room, so that all fill up at the same time. Each
  * write that is under way lowers the chance: idle disks work, and a stalled one is avoided. */
 static struct disk *choose(struct disks *set, const struct chunk_id *id, int64_t bytes,
@@ -164,7 +170,7 @@ static struct disk *choose(struct disks *set, const struct chunk_id *id, int64_t
     size_t count = set->members.count;
     for (size_t i = 0; i < count; i++) {
         const struct disk *disk = set->members.at[i];
-        int64_t room = disk->available - set->options.reserve_bytes;
+        int64_t room = room_for_chunks(set, disk);
         uint64_t load = 1 + disk->writing;
         if (room >= bytes && disk_takes(set, disk, CHUNK_DATA) && !disk_group_has(tried, disk)) {
             sum += 1 + (uint64_t)room / DISKS_MAX / (load * load * load);
@@ -176,6 +182,8 @@ static struct disk *choose(struct disks *set, const struct chunk_id *id, int64_t
             chosen = set->members.at[i];
             chosen->writing++;
             chosen->available -= bytes;
+            int64_t vacated = chosen->vacated;
+            chosen->vacated -= vacated < bytes ? vacated : bytes;
         }
     }
     pthread_mutex_unlock(&set->lock);

@@ -361,6 +361,24 @@ static void on_a_full_disk_a_good_chunk_takes_the_room_of_its_damaged_file(void 
     }
 }
 
+static void it_takes_that_room_within_the_reserve_too(void **state)
+{
+    (void)state;
+    EACH_LAYOUT
+    {
+        env_close(&e);
+        e.reserve_bytes = 4 * TEST_CHUNK;
+        start();
+        upload(1);
+        quarantine(2);
+        limit(1);
+        check_ok(env_put(&e, 2, 2));
+        check_ok(env_get(&e, 2));
+        check_int(files_in("quarantine", 2), 0);
+        check_code(env_put(&e, 2, 9), TSR_ENOSPC);
+    }
+}
+
 static void a_damaged_file_that_was_replaced_stays_until_its_room_is_needed(void **state)
 {
     (void)state;
@@ -817,6 +835,7 @@ int main(void)
         cmocka_unit_test(a_file_that_is_being_deleted_no_longer_counts_as_trash),
         cmocka_unit_test(a_full_disk_takes_what_fits_without_its_trash),
         cmocka_unit_test(on_a_full_disk_a_good_chunk_takes_the_room_of_its_damaged_file),
+        cmocka_unit_test(it_takes_that_room_within_the_reserve_too),
         cmocka_unit_test(a_damaged_file_that_was_replaced_stays_until_its_room_is_needed),
         cmocka_unit_test(room_takes_what_is_due_soonest_and_what_others_need_last),
         cmocka_unit_test(room_spares_what_this_host_lacks),

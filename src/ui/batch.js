@@ -6,7 +6,7 @@ import { listOf } from './preview.js';
 import { session } from './session.js';
 import { html, nothing, notify, say, update } from './ui.js';
 import { count, number } from './words.js';
-import { Stopped, each, throwIfStopped } from './work.js';
+import { Stopped, each } from './work.js';
 
 export const what = (images) => (images.length === 1 ? nameOf(images[0]) : count(images.length, 'image'));
 export const itOrThem = (images) => (images.length === 1 ? 'it' : 'them');
@@ -55,7 +55,9 @@ export async function changeAll(action, images, { values = {}, form = {}, done =
   if (refused.length) {
     throw refusalOf(refused);
   }
-  throwIfStopped(untouched && form.signal);
+  if (untouched && form.signal?.aborted) {
+    throw Object.assign(new Stopped(), { told: true });
+  }
 }
 
 /** Asks the question, and then changes the images. question.first() may object before anything is changed. */

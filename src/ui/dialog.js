@@ -44,6 +44,7 @@ export function open(view, { wide = false, fixed = false, closed = () => {}, for
   render(draw(), element);
   const title = element.querySelector('h1');
   if (title) {
+    form.heading = title.textContent;
     title.id = `t${Math.random().toString(36).slice(2)}`;
     element.setAttribute('aria-labelledby', title.id);
   }
@@ -68,10 +69,19 @@ export function show(title, body, { done = false, buttons = () => nothing, ...op
 /** After a logout, the next person at this browser is not told. */
 export const notDone = (error) => session && !(error instanceof Stopped) && show('Not done', () => problem(error));
 
+/** Says what the user has left undone by closing a dialog. The first sentence for a stop is the most exact one. */
+function tellStop(error, sentence) {
+  if (error instanceof Stopped && session && !error.told) {
+    error.told = true;
+    notify(sentence);
+  }
+}
+
 /** The work of a dialog failed: the dialog says it, or another one when it was closed meanwhile. */
 export function fail(form, error) {
   form.error = error;
   if (form.signal?.aborted || form.finishes) {
+    tellStop(error, `The change was not completed, because you closed the dialog “${form.heading}”.`);
     notDone(error);
   }
   update();
@@ -79,9 +89,7 @@ export function fail(form, error) {
 
 /** For promise.catch(): says what is left undone if the user cancels between two steps. */
 export const ifStopped = (sentence) => (error) => {
-  if (error instanceof Stopped && session) {
-    notify(sentence);
-  }
+  tellStop(error, sentence);
   throw error;
 };
 

@@ -155,17 +155,30 @@ def deactivation(me, _):
     me.results.equal("both are active again", [me.team.record(image)["status"] for image in images], ["active"] * 2)
 
 
-def share_and_close(me, close):
+def enter_and_close(me, field, text, close):
     """The dialog closes before the hosts have answered anything."""
-    me.does("Share")
-    me.sees("It has no members", 60)
     me.page.js("""((real) => { const released = new Promise((resolve) => (window.release = resolve));
       window.fetch = async (url, init) => (await released, real(url, init)); })(fetch)""")
-    me.fill("dialog [name=member]", "partner")
+    me.fill(field, text)
     me.page.key("Enter")
     close()
     me.need("!document.querySelector('dialog')")
     me.page.js("release()")
+
+
+def share_and_close(me, close):
+    me.does("Share")
+    me.sees("It has no members", 60)
+    enter_and_close(me, "dialog [name=member]", "partner", close)
+
+
+def save_and_leave(me, _):
+    image = opened(me, "draft")
+    me.does("Edit")
+    enter_and_close(me, "dialog input", "final", lambda: me.page.js("history.back()"))
+    me.sees("The change was not completed, because you closed the dialog “Edit draft”.", 60)
+    me.results.equal("the image is as the page says", me.team.record(image)["name"], "draft")
+    me.click("Dismiss")
 
 
 @shows("share", "unshare", "accept", "reject")
@@ -180,6 +193,7 @@ def sharing(me, partner):
     me.results.equal("the member is gone", me.team.call("GET", f"/v2/images/{image}/members")["members"], [])
     share_and_close(me, lambda: me.page.key("Escape"))
     me.sees("ours was not shared with partner", 60)
+    me.check("the stop is told once", "was not completed" not in me.page.text())
     me.click("Dismiss")
     share_and_close(me, lambda: me.click("Done", "dialog footer"))
     me.check("“Done” lets the sharing finish", lib.wait_until(lambda: me.team.call("GET", f"/v2/images/{image}/members")["members"], 60))
@@ -229,7 +243,7 @@ def run(cluster, results):
     cluster.run_tessera("host1", "config", "set", "delete_delay", "7d").check_returncode()
     with browser.Browser() as b:
         me, partner = User(b, Team(cluster, "ops", "admin"), results).enter(), Team(cluster, "partner")
-        for function in (*dict.fromkeys(ACTIONS.values()), versions, lost_role):
+        for function in (*dict.fromkeys(ACTIONS.values()), versions, save_and_leave, lost_role):
             results.note(function.__name__)
             function(me, partner)
         me.close()

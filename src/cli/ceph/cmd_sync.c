@@ -26,6 +26,7 @@ enum {
     REPORT_MIN_MS = 2000,
     REPORT_MAX_MS = 30000,
     REPORT_EVERY_MS = 120000,
+    RECOUNT_MS = 5000, /* for each call after a signal, which a silent host must not hold up */
     STRAYS_LOGGED = 20,
 };
 
@@ -368,6 +369,7 @@ static void tell_interruption(struct sync *s, bool for_ever)
 {
     if (s->cli->json) {
         s->cli->conn.look = NULL;
+        s->cli->conn.timeout_ms = RECOUNT_MS;
         if (s->facts != NULL && ceph_survey_recount(&s->survey, &s->cli->conn) == 0) {
             json_decref(s->facts);
             s->facts = json_incref(s->survey.facts);

@@ -148,6 +148,23 @@ def interrupted(_, results, command, pool):
     assert settles(command, pool, set())
 
 
+def interrupted_beside_silent_host(story, results, command, pool):
+    image, host = command.upload(data_of(63)), story.cluster.host("host1")["pid"]
+    before = len(command.said()) if (command.dir / "said").exists() else 0
+    process = command.start("--watch", "--json")
+    lib.wait_for(lambda: command.state(image) == "ready", 120)
+    lib.pause(host)
+    try:
+        process.terminate()
+        ended = lib.wait_until(lambda: process.poll() is not None, 40)
+    finally:
+        os.kill(host, signal.SIGCONT)
+    said = command.said()[before:]
+    results.check("SIGTERM ends the command with its JSON although the host is silent", ended and '"ready"' in said, said)
+    command.delete(image)
+    assert settles(command, pool, set())
+
+
 def two_commands(story, results, command, pool):
     datas = [data_of(20 + n) for n in range(12)]
     images = [command.upload(data) for data in datas[:9]] + [story.post(data) for data in datas[9:]]
@@ -349,5 +366,6 @@ def full(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(ceph_story.run("ceph faults", kills, half_done, half_removed, interrupted, two_commands, backs_off, outages)
+    raise SystemExit(ceph_story.run("ceph faults", kills, half_done, half_removed, interrupted, interrupted_beside_silent_host,
+                                    two_commands, backs_off, outages)
                      | (0 if real_ceph.unavailable() else machines.run("ceph faults of clusters", moving_endpoint, restores, split, full)))

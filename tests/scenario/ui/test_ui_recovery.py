@@ -125,6 +125,16 @@ def download_without_ranges(me, *_):
     me.check("the page does not read the image itself", me.page.js("window.canceled"))
 
 
+def slow_line(me, *_):
+    """Copies of a long reply would share the line, so that none arrives in time."""
+    lib.wait_for(lambda: me.app("app.hosts.length > 1"), 60)
+    me.page.js("""((real) => { window.copies = 0;
+      const body = () => new ReadableStream({ start: (stream) => void setTimeout(() => stream.close(), 2500) });
+      const reply = () => (copies++, new Response(body(), { headers: { 'x-openstack-request-id': 'req-1' } }));
+      window.fetch = async (url, init) => (url.endsWith('?slow') ? reply() : real(url, init)); })(fetch)""")
+    me.results.equal("a reply that is arriving is not asked of another host too", me.app("app.call('GET', '/v2/images?slow').then(() => copies)"), 1)
+
+
 def users(me, *_):
     victim = Team(me.cluster, "victim")
     path = f"{V3}/users/{victim.user}/application_credentials"
@@ -213,7 +223,7 @@ def run(folder, source, cluster, results):
     (folder / "vm.tar").write_bytes(archives.tar(*disks))
     (folder / "vm.ova").write_bytes(archives.tar(("vm.ovf", archives.ovf(*dict(disks), disks=2)), *disks))
     with browser.Browser() as b:
-        for story in (uploads_after_a_reload, early_cancel, archive_without_descriptor, import_after_a_reload, download_without_ranges, users, long_list):
+        for story in (uploads_after_a_reload, early_cancel, archive_without_descriptor, import_after_a_reload, download_without_ranges, slow_line, users, long_list):
             results.note(story.__name__)
             me = User(b, Team(cluster, story.__name__, "admin" if story is users else "member"), results).enter()
             story(me, folder, source)

@@ -133,6 +133,17 @@ def slow_line(me, *_):
       const reply = () => (copies++, new Response(body(), { headers: { 'x-openstack-request-id': 'req-1' } }));
       window.fetch = async (url, init) => (url.endsWith('?slow') ? reply() : real(url, init)); })(fetch)""")
     me.results.equal("a reply that is arriving is not asked of another host too", me.app("app.call('GET', '/v2/images?slow').then(() => copies)"), 1)
+    me.page.js("""((real) => { const headers = { 'x-openstack-request-id': 'req-1', 'Content-Type': 'application/json' };
+      const body = (parts, signal) => new ReadableStream({ start(stream) {
+        const sending = setInterval(() => (parts[0] === null ? 0 : parts.length ? stream.enqueue(new TextEncoder().encode(parts.shift())) : end(() => stream.close())), 300);
+        const end = (how) => (clearInterval(sending), how());
+        signal.onabort = () => end(() => stream.error(signal.reason)); } });
+      const bodies = { trickles: [...'{"parts": 12}'], stalls: ['{', null] };
+      window.fetch = async (url, init) => { const parts = bodies[url.split('?')[1]];
+        return parts ? new Response(body([...parts], init.signal), { headers }) : real(url, init); }; })(fetch)""")
+    outcome = "app.call('GET', '/v2/images?{}', {{ ms: 1500 }}).then((answer) => answer.parts, (error) => error.message)"
+    me.results.equal("it may take longer than a host may be silent", me.app(outcome.format("trickles")), 12)
+    me.results.equal("but one that stalls is given up", me.app(outcome.format("stalls")), "The hosts run, but the request got no reply.")
 
 
 def users(me, *_):

@@ -40,7 +40,7 @@ def body(cluster, results):
         results.equal("none is called lost", faults["images"], [])
         results.equal("another project learns of none", other.call("GET", "/v1/image-faults").json()["unavailable"], [])
         share = min(longest_wait(owner, other, pool) for _ in range(TRIES))
-        results.check("its requests wait only for a part of the list", share < 0.5, f"{share:.0%}")
+        results.timely("its requests wait only for a part of the list", share < 0.5, f"{share:.0%}")
 
 
 if __name__ == "__main__":

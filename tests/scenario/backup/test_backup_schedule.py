@@ -16,7 +16,7 @@ case "$*" in
 "start "*) . /etc/tessera/backup.conf; exec {tessera} backup create "$DIRECTORY" --data --keep "${{KEEP:-14}}" --every 24h $OPTIONS ;;
 esac
 """
-ENTER = 'mount --bind "$0/etc" /etc; mount --bind "$0/run" /run; mount --bind "$0/sbin" /usr/local/sbin; exec "$@"'
+ENTER = 'mount --bind "$0/etc" /etc; mount --bind "$0/run" /run; PATH="$0/sbin:$PATH" exec "$@"'
 
 
 class Machine:

@@ -75,12 +75,17 @@ def role_outlives_its_user(d, delay):
 
 
 def parallel_creations(d):
+    def events():
+        return d.api.ok(d.admin, "GET", "/v1/events?limit=500")["events"]
+
     user, token = d.member()
     requests = [(token, *new_credential(user)) for _ in range(4)] + [(d.admin, "POST", V3 + "/users", {"user": {"name": lib.new_id()}}) for _ in range(20)]
     with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
         replies = [pool.submit(d.api.call, *request, host=f"host{1 + n % 2}") for n, request in enumerate(requests)]
     d.results.equal("creations under one parent do not conflict", {reply.result().status for reply in replies}, {201})
-    kinds = {event["kind"] for event in d.api.ok(d.admin, "GET", "/v1/events?limit=500")["events"]}
+    last = d.make("project")  # its event is stored after the others
+    lib.wait_for(lambda: last in str(events()), 30)
+    kinds = {event["kind"] for event in events()}
     d.results.equal("and no event calls a parent changed", kinds & {"user.changed", "project.changed", "domain.changed"}, set())
 
 

@@ -129,6 +129,9 @@ def exchanged_names(s):
 
 
 def fewer_members(s):
+    def events():
+        return s.west.must("GET", "/v1/events?about=images&limit=100")["events"]
+
     friend, _ = s.east.project("friend"), s.west.project("friend")
     old = s.publish("shared", visibility="shared")
     s.east.share(old, friend)
@@ -137,7 +140,10 @@ def fewer_members(s):
     s.east.set(old, os_hidden=True)
     s.run()
     s.results.equal("a version without members takes the name", s.found("shared"), {new: "active"})
-    shares = str([event for event in s.west.must("GET", "/v1/events?about=images&limit=100")["events"] if event["kind"] == "image.shared"])
+    last = upload(s.west, "last", b"its events are stored after those of the runs")
+    lib.wait_for(lambda: last in str(events()), 30)
+    s.west.delete(last)
+    shares = str([event for event in events() if event["kind"] == "image.shared"])
     s.results.equal("and never gets the old one's, not even for a moment", [old in shares, new in shares], [True, False])
 
 

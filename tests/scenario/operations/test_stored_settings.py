@@ -127,7 +127,7 @@ def secrets_and_files(site, results):
     results.check("it tells what the file had", 'public_scope was "domain"' in said, said)
     results.check("and what acts from this file", "at once: public_endpoint." in said, said)
     results.equal("a host's own URL is no address for clients", host.status()["setup"][0]["done"], False)
-    results.check("an event tells the restore", "restored from a backup." in host.must("event", "list", "-o", "json"))
+    results.check("an event tells the restore", lib.wait_until(lambda: "restored from a backup." in host.must("event", "list", "-o", "json"), 20))
     results.check("the status misses the secret", "webhook_url" in host.warns("SETTING_NOT_USED"))
     results.check("and so does the list", "lacked the secret" in host.must("config", "list"))
     host.must("config", "unset", "webhook_url")

@@ -35,6 +35,7 @@ def crash(site):
 
 def check_return(results, dead, survivor, before, kind):
     told = [("host.down", dead.name), (kind, survivor.name)]
+    lib.wait_at_most(lambda: len(story(survivor, before)) >= len(told), 30, 0.2)
     results.equal("the events have the crash, and what was done", story(survivor, before), told)
     time.sleep(DOWN_S + 1)  # the new leader now counts it as silent, too
     dead.start()

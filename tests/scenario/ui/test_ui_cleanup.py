@@ -114,6 +114,10 @@ def purge(me):
     me.picture("refused-upload")
 
 
+def deleters(client):
+    return [e["user"] for e in client.call("GET", "/v1/events?about=images&limit=1000").json()["events"] if e["kind"] == "image.deleted"]
+
+
 def run(cluster, results):
     cluster.run_tessera("host1", "config", "set", "delete_delay", "1d").check_returncode()
     with lib.Client(cluster, "host1") as admin, lib.Client(cluster, "host1", "demo") as demo, browser.Browser() as b:
@@ -125,8 +129,8 @@ def run(cluster, results):
         me.close()
         results.equal("all other images are there", sorted(image["name"] for image in admin.list()), SPARED)
         results.equal("no deleted one is kept", admin.call("GET", "/v1/deleted-images").json()["deleted_images"], [])
-        events = admin.call("GET", "/v1/events?about=images&limit=1000").json()["events"]
-        results.equal("each deletion has an event with its user", [e["user"] for e in events if e["kind"] == "image.deleted"], ["admin"] * 100)
+        lib.wait_at_most(lambda: len(deleters(admin)) >= 100, 30)
+        results.equal("each deletion has an event with its user", deleters(admin), ["admin"] * 100)
 
 
 if __name__ == "__main__":

@@ -123,7 +123,7 @@ static void it_reaches_nothing_else(void **state)
         "rm work/out",
         "chmod 666 data/key",
         "perl -e 'open(F, \"<work/in\") and chmod(0666, *F) or exit 1' </dev/null",
-        "perl -e 'open(F, \"<work/in\") and chown($<, -1, *F) or exit 1' </dev/null",
+        "perl -e 'open(F, \"<work/in\") and chown(-1, -1, *F) or exit 1' </dev/null",
         "touch -c -d 2001-01-01 data/key",
         "perl -e 'truncate(\"data/key\", 0) or exit 1' </dev/null",
         "perl -e 'sysopen(F, \"data/key\", 3) or exit 1' </dev/null",

@@ -66,7 +66,7 @@ def many_at_once(site, host, results):
 
 
 def failed_syncs(site, host, results):
-    """The last file fails when nothing is left to write, so only the end of the copy can notice it."""
+    """If the sync of the last file fails, no later write reports that. So the backup must check for it before it finishes."""
     whole = Backups(site, host, "whole")
     whole.run()
     count, chunk_folder = len(whole.files()), next(whole.folder.glob("chunks/*")).relative_to(whole.folder)

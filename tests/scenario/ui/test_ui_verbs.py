@@ -193,7 +193,7 @@ def sharing(me, partner):
     me.results.equal("the member is gone", me.team.call("GET", f"/v2/images/{image}/members")["members"], [])
     share_and_close(me, lambda: me.page.key("Escape"))
     me.sees("ours was not shared with partner", 60)
-    me.check("the stop is told once", "was not completed" not in me.page.text())
+    me.check("the page shows no second message about the stop", "was not completed" not in me.page.text())
     me.click("Dismiss")
     share_and_close(me, lambda: me.click("Done", "dialog footer"))
     me.check("“Done” lets the sharing finish", lib.wait_until(lambda: me.team.call("GET", f"/v2/images/{image}/members")["members"], 60))

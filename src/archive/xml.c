@@ -147,10 +147,19 @@ bool xml_as_written(const struct xml *x, const char *value, char out[XML_PIECE])
 
 /* --- what expat gets ------------------------------------------------------------------------ */
 
+static size_t current_line(const struct xml *x)
+{
+#if XML_MAJOR_VERSION > 2 || XML_MINOR_VERSION >= 9 /* which deprecates the other function */
+    return x->blank_lines + XML_GetCurrentLineNumber64(x->parser);
+#else
+    return x->blank_lines + XML_GetCurrentLineNumber(x->parser);
+#endif
+}
+
 static void explain_error(struct xml *x)
 {
     enum XML_Error error = XML_GetErrorCode(x->parser);
-    size_t line = x->blank_lines + XML_GetCurrentLineNumber(x->parser);
+    size_t line = current_line(x);
     if (error == XML_ERROR_NO_MEMORY) {
         refuse(x, "needs too much memory");
     } else if (error != XML_ERROR_INVALID_TOKEN) {

@@ -425,6 +425,14 @@ def flow_care(me):
         page.press("Save a backup")
         me.sees("The backup is in the folder for downloads.", 30)
         me.check("the backup is a file", lib.wait_until(lambda: [f for f in os.listdir(folder) if f.endswith(".backup")], 10), str(os.listdir(folder)))
+    page.press("Save a backup…")
+    page.js("""((real) => { const released = new Promise((resolve) => (window.release = resolve));
+      window.fetch = async (url, init) => (url.endsWith('/v1/backup') && (await released), real(url, init)); })(fetch)""")
+    page.press("Save a backup")
+    page.press("Cancel")
+    page.js("release()")
+    me.sees("No backup was saved, because you closed the dialog.", 30)
+    page.press("Dismiss")
 
 
 def flow_screens(me):

@@ -87,6 +87,14 @@ int site_send_json(struct site_link *link, const char *path,
 int site_transfer(struct site_link *link, const char *path,
                   const struct http_client_request *request, struct http_client_reply *reply,
                   struct err *err);
+/* The reason of a refusal that the client has made up in place of a service's. */
+#define SITE_MADE_UP "made_up"
+/* The end of a message about @answer, such as " (HTTP 404)". It is empty if no service has sent
+ * that status. */
+struct status_note {
+    char text[24];
+};
+struct status_note site_status_note(int status, const json_t *answer);
 /* Gets the message of a refusal, from JSON or from the text of an HTML page, and its code:
  * TSR_EUNAUTHORIZED, TSR_EFORBIDDEN, TSR_EUNAVAILABLE or TSR_EINVAL. */
 void site_refusal(const struct site *site, const struct http_client_reply *reply, struct err *err);

@@ -136,9 +136,6 @@ void connection_site(struct site *out, const struct connection *conn)
     site_add_server(out, conn->base);
 }
 
-/* The reason of a refusal that the command has made up in place of a host's. */
-static const char not_sent[] = "not_sent";
-
 int connection_refused(int status, const json_t *answer)
 {
     const char *message = json_str(json_obj(answer, "error"), "message");
@@ -148,11 +145,7 @@ int connection_refused(int status, const json_t *answer)
         message = "the host does not know this request, because it runs an older version of "
                   "tesserad than this command: upgrade the host, and restart tesserad there";
     }
-    if (strcmp(json_str_or(json_obj(answer, "error"), "reason", ""), not_sent) == 0) {
-        observer_problem("%s", message);
-    } else {
-        observer_problem("%s (HTTP %d)", message, status);
-    }
+    observer_problem("%s%s", message, site_status_note(status, answer).text);
     if (status == 503) {
         return TSR_EUNAVAILABLE;
     }
@@ -236,7 +229,7 @@ static size_t dot_segment(const char *path)
 static int refuse_dots(size_t dots, json_t **out)
 {
     if (out != NULL) {
-        *out = json_pack("{s:{s:s,s:s++}}", "error", "reason", not_sent, "message", "\"",
+        *out = json_pack("{s:{s:s,s:s++}}", "error", "reason", SITE_MADE_UP, "message", "\"",
                          dots == 1 ? "." : "..", "\" cannot be used as a name or an ID here");
     }
     return 404;

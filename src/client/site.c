@@ -133,15 +133,17 @@ static int call_once(struct site_link *link, const char *token, struct http_clie
 static int reword(struct http_client_reply *reply, const struct err *why)
 {
     size_t size = 0;
-    json_auto_t *answer =
-        json_pack("{s:{s:s}}", "error", "message",
-                  utf8_valid(why->msg, strlen(why->msg)) ? why->msg : err_text(why->code));
+    bool has_ended = why->code == TSR_EUNAUTHORIZED; /* then the service's own 401 stays */
+    const char *reason = has_ended ? NULL : SITE_MADE_UP;
+    json_auto_t *answer = json_pack(
+        "{s:{s:s,s:s*}}", "error", "message",
+        utf8_valid(why->msg, strlen(why->msg)) ? why->msg : err_text(why->code), "reason", reason);
     char_auto_t *text = tsr_need(json_text(tsr_need(answer), &size));
     buf_clear(&reply->body);
     if (buf_append(&reply->body, text, size) != 0) {
         tsr_out_of_memory();
     }
-    reply->status = why->code == TSR_EUNAUTHORIZED ? 401 : 503;
+    reply->status = has_ended ? 401 : 503;
     return reply->status;
 }
 
@@ -194,6 +196,25 @@ static void pause_for(const struct site *s, int64_t ms)
     }
 }
 
+struct status_note site_status_note(int status, const json_t *answer)
+{
+    struct status_note note = {""};
+    const char *reason = json_str_or(json_obj(answer, "error"), "reason", "");
+    if (status > 0 && strcmp(reason, SITE_MADE_UP) != 0) {
+        (void)snprintf(note.text, sizeof(note.text), " (HTTP %d)", status);
+    }
+    return note;
+}
+
+static void tell_pause(const struct site *s, int status, const struct http_client_reply *reply,
+                       int64_t ms)
+{
+    json_auto_t *answer =
+        status > 0 && reply->body.size > 0 ? json_parse(reply->body.data, reply->body.size) : NULL;
+    observer_tell(NOTICE_PAUSE, "%s is busy%s; waiting for %lld seconds", s->name,
+                  site_status_note(status, answer).text, (long long)(ms / 1000));
+}
+
 int site_transfer(struct site_link *link, const char *path,
                   const struct http_client_request *request, struct http_client_reply *reply,
                   struct err *err)
@@ -219,8 +240,7 @@ int site_transfer(struct site_link *link, const char *path,
             return status;
         }
         if (ms >= TOLD_MS) {
-            observer_tell(NOTICE_PAUSE, "%s is busy (HTTP %d); waiting for %lld seconds",
-                          link->site->name, status, (long long)(ms / 1000));
+            tell_pause(link->site, status, reply, ms);
         }
         http_client_reply_free(reply);
         pause_for(link->site, ms);
@@ -272,8 +292,8 @@ void site_refusal(const struct site *site, const struct http_client_reply *reply
     } else {
         text_of_page(body, text, sizeof(text));
     }
-    (void)err_set(err, code_of(reply->status), "%s: %s (HTTP %d)", site->name,
-                  text[0] != '\0' ? text : "refused", reply->status);
+    (void)err_set(err, code_of(reply->status), "%s: %s%s", site->name,
+                  text[0] != '\0' ? text : "refused", site_status_note(reply->status, answer).text);
 }
 
 void site_refusal_at(const struct site_link *link, const char *path,

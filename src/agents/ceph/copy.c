@@ -141,7 +141,7 @@ static int transfer(struct connection *conn, const char *id, struct http_client_
         return err_set(err, TSR_EUNPROCESSABLE, "%s", message);
     }
     return err_set(err, status == 404 || status == 409 ? TSR_ECONFLICT : TSR_EUNAVAILABLE,
-                   "the %s has failed: %s (HTTP %d)", what, message, status);
+                   "the %s has failed: %s%s", what, message, site_status_note(status, answer).text);
 }
 
 /* --- into the pool -------------------------------------------------------------------------- */

@@ -82,8 +82,8 @@ static int refusal(struct cinder *c, int status, json_t *answer, struct err *err
                : status == 404 ? TSR_ENOENT
                : status == 413 ? TSR_ETOOBIG
                                : TSR_EIO;
-    (void)err_set(err, code, "%s (HTTP %d)",
-                  json_str_or(fault, "message", "the request was refused"), status);
+    (void)err_set(err, code, "%s%s", json_str_or(fault, "message", "the request was refused"),
+                  site_status_note(status, answer).text);
     /* A proxy's 404 must not pass for a deleted volume. */
     if (is_unavailable(status) || (status == 404 && json_obj(answer, "itemNotFound") == NULL)) {
         return go_down(c, TSR_ECONNECT, err->msg);

@@ -120,7 +120,8 @@ static int refused(const struct caller *c, json_t *answer, struct err *err)
     /* The only member is named after the kind of the error. */
     const json_t *fault = json_object_iter_value(json_object_iter(answer));
     return err_set(err, c->status == 401 ? TSR_EFORBIDDEN : TSR_EUNAVAILABLE,
-                   "%s has answered with HTTP %d: %s", c->name, c->status,
+                   "the request to %s has failed%s: %s", c->name,
+                   site_status_note(c->status, answer).text,
                    json_str_or(fault, "message", "no reason given"));
 }
 

@@ -239,6 +239,12 @@ def identity_is_away(s):
         door.outage = 100
         code, _, err = s.through(door, "image", "list")
     s.results.check("a short command says that it is away", code == 4 and "cannot be renewed now: played outage" in err, f"{code} {err}")
+    for words in (("image", "list"), ("image", "download", "image0", "--file", "never"), ("image", "export", "image0", "never")):
+        with Door(s.library, "GET /v2/images") as door:
+            door.outage, door.outage_status = 1000, 404
+            code, _, err = s.through(door, *words)
+        s.results.check(f"{words[0]} {words[1]} names no status that nobody has sent",
+                        code == 4 and "cannot be renewed now" in err and "HTTP 503" not in err, f"{code} {err}")
 
 
 def changed_passwords(s):

@@ -21,7 +21,7 @@ class Door(http.server.ThreadingHTTPServer):
 
     Before it passes on the first such request, it calls @then, and revokes the tokens of all logins so far. With @expires, these
     tokens also state a short life, and it revokes them when that is over, while it holds back the reply to that request.
-    `outage`: so many of the later logins get 503."""
+    `outage`: so many of the later logins get `outage_status`."""
 
     daemon_threads = True
     request_queue_size = 64
@@ -30,7 +30,7 @@ class Door(http.server.ThreadingHTTPServer):
         super().__init__(("127.0.0.1", 0), Handler)
         self.cluster, self.at, self.expires, self.then, self.outage = cluster, at, expires, then, 0
         self.url, self.lock = f"http://127.0.0.1:{self.server_port}", threading.Lock()
-        self.tokens, self.has_ended = [], False
+        self.tokens, self.has_ended, self.outage_status = [], False, 503
         threading.Thread(target=self.serve_forever, args=(0.1,), daemon=True).start()
 
     def __exit__(self, *_):
@@ -77,7 +77,7 @@ class Door(http.server.ThreadingHTTPServer):
         request = f"{method} {path}"
         if request == LOGIN and self.has_ended and self.outage > 0:
             self.outage -= 1
-            return 503, {}, b'{"error": {"message": "played outage"}}'
+            return self.outage_status, {}, b'{"error": {"message": "played outage"}}'
         if not self.expires:
             self.end_tokens(request)
         status, reply_headers, data = self.call(method, path, body, headers)

@@ -83,7 +83,7 @@ def body(cluster, results):
     with lib.Client(cluster, "host1", "admin") as client:
         results.equal("metadata definitions of the old release", client.call("POST", DEFINITIONS, space).status, 201)
     cluster.settle()
-    flags = set.intersection(*flags_of(cluster).values())
+    flags = set.intersection(*flags_of(cluster).values()) - {"light_load"}  # that one is measured, and the load below makes it false
     with contextlib.closing(Load(cluster, image)) as load:
         for name in cluster.names():
             results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))

@@ -83,14 +83,16 @@ def body(cluster, results):
     with lib.Client(cluster, "host1", "admin") as client:
         results.equal("metadata definitions of the old release", client.call("POST", DEFINITIONS, space).status, 201)
     cluster.settle()
-    flags = set.intersection(*flags_of(cluster).values()) - {"light_load"}  # that one is measured, and the load below makes it false
+    flags = set.intersection(*flags_of(cluster).values())
     with contextlib.closing(Load(cluster, image)) as load:
         for name in cluster.names():
             results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))
             results.equal("and all hosts agree", versions_apart(cluster), [])
             shown = definitions(cluster, results, f"with a new {name}")
             if name == "host1":
+                load.spared.add(name)  # one of the flags says that the host's load is light
                 check_flags(cluster, results, flags)
+                load.spared.clear()
         results.equal("no tag is lost", len(shown["tags"]), cluster.count ** 2)
         results.equal("and no object", [o["name"] for o in shown["objects"]], ["kept"])
         results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", release()))

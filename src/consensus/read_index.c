@@ -311,6 +311,10 @@ void read_pump(struct consensus *c)
 {
     struct reads *r = &c->reads;
     if (core_state(c->core) == CONSENSUS_LEADER) {
+        /* The voters that the round waits for may have lost their votes, and never answer. */
+        if (r->round && r->round_term == core_term(c->core)) {
+            round_check(c);
+        }
         round_start(c);
     } else {
         ask_start(c);

@@ -40,10 +40,45 @@ static void a_round_of_reads_counts_no_word_of_an_earlier_one(void **state)
     cluster_free(w);
 }
 
+/* Half of the voters die while a round waits for them. The others are a majority once the last host
+ * has lost its vote, by a new role or by its removal. No further answer comes to tell the round. */
+static void read_while_a_vote_goes(unsigned hosts, bool is_removed)
+{
+    struct cluster *w = cluster_new(46, hosts);
+    cluster_form(w, hosts);
+    struct host *leader = &w->hosts[1];
+    check(cluster_leader(w) == leader);
+    for (unsigned n = hosts / 2 + 1; n <= hosts; n++) {
+        host_crash(w, n, SIM_FS_DROP);
+    }
+    struct request *read = read_at(w, 1);
+    sim_run_for(w->sim, 50);
+    check_int(read->state, REQUEST_WAITING);
+    uint64_t last = w->hosts[hosts].id;
+    check_ok(is_removed ? consensus_member_remove(leader->c, last, NULL, NULL)
+                        : consensus_member_role(leader->c, last, CONSENSUS_STANDBY, NULL, NULL));
+    check(cluster_wait(w, all_ended, 5000));
+    check_ok(read->status);
+    struct request *later = read_at(w, 1);
+    check(cluster_wait(w, all_ended, 5000));
+    check_ok(later->status);
+    cluster_free(w);
+}
+
+static void a_round_ends_when_fewer_voters_make_its_answers_a_majority(void **state)
+{
+    (void)state;
+    for (unsigned hosts = 2; hosts <= 6; hosts += 2) {
+        read_while_a_vote_goes(hosts, false);
+        read_while_a_vote_goes(hosts, true);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_round_of_reads_counts_no_word_of_an_earlier_one),
+        cmocka_unit_test(a_round_ends_when_fewer_voters_make_its_answers_a_majority),
     };
     log_set_sink(no_log, NULL);
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,6 +1,7 @@
 """A user at a page of the web UI, who looks at it, too: pictures are left in build/ui."""
 import json
 import os
+import pathlib
 import re
 import ssl
 import subprocess
@@ -61,6 +62,14 @@ class Person:
     def app(self, expression):
         """The value of an expression in which `app` is the page's first module. With app.refresh(), a test need not wait for the page's timer."""
         return self.page.js(f"import(document.querySelector('script').src).then((app) => {expression})")
+
+    def has_all_scripts(self):
+        """Only the page's own host may send scripts, so a test waits for this before it kills that host."""
+        folder = pathlib.Path(lib.ROOT, "src", "ui")
+        first = (folder / "index.html").read_text(encoding="utf-8")
+        later = [script.name for script in folder.glob("*.js") if f"/{script.name}" not in first]
+        missing = f"{later}.filter((name) => !performance.getEntriesByType('resource').some((e) => e.name.endsWith(`/${{name}}`)))"
+        return self.check("all scripts are loaded before they are asked for", self.page.wait(f"!{missing}.length", 60), repr(self.page.js(missing)))
 
     def has_focus(self, name):
         return self.check(f"the focus is on “{name}”", self.page.wait(f"{browser.FOCUS}.startsWith({json.dumps(name)})", 5), str(self.page.js(browser.FOCUS)))

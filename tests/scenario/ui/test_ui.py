@@ -619,9 +619,8 @@ def flow_hosts_die(b, cluster, results):
     page.call("Page.reload")
     me.sees("Your login ends in")
     before = page.wait(rows)
-    me.check("screens are loaded before they are asked for", page.wait(
-        "['activity', 'users', 'add', 'care', 'cards', 'events', 'health', 'hosts', 'image', 'pieces', 'projects'].every((m) => "
-        "performance.getEntriesByType('resource').some((e) => e.name.endsWith(`/${m}.js`) && e.responseEnd))"))
+    me.has_all_scripts()
+    me.check("the page knows the other hosts", page.wait("performance.getEntriesByType('resource').some((e) => e.name.includes('/v1/endpoints'))"))
     cluster.kill("host3")
     began = time.monotonic()
     page.press("Health")

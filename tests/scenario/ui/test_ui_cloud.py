@@ -186,6 +186,7 @@ def keystone_fails_and_then_the_own_host(cloud, site, results):
             cloud.keystone.start()
         sees(me, "Where the images are")
         me.check("the page learns the other host, although it was loaded in the outage", has_reached(me, other))
+        me.has_all_scripts()
         own.kill()
         go(me, "settings")
         sees(me, "keystone_url")

@@ -205,10 +205,7 @@ def hosts_fail(b, cluster, results):
     team.role("PUT", "member", other.id)
     other.add("of elsewhere")
     me = User(b, team, results, host="host3").enter(choosing=True)
-    scripts = [name for name in os.listdir(os.path.join(lib.ROOT, "src", "ui")) if name.endswith(".js")]
-    joined = pathlib.Path(lib.ROOT, "src", "ui", "index.html").read_text(encoding="utf-8")
-    me.check("all scripts are loaded early", me.page.wait(
-        f"{[name for name in scripts if f'/{name}' not in joined]}.every((name) => performance.getEntriesByType('resource').some((e) => e.name.endsWith(`/${{name}}`)))", 60))
+    me.has_all_scripts()
     me.need("performance.getEntriesByType('resource').some((e) => e.name.endsWith('/v1/endpoints'))")
     cluster.kill("host3")
     me.click("Settings", "nav")

@@ -1,7 +1,6 @@
 """The page after a reload, a lost reply, a lost role, a lost quorum and the loss of its own host, and with a long list. Needs Chromium and qemu-img."""
 import functools
 import http.server
-import os
 import pathlib
 import sys
 import tempfile

@@ -102,7 +102,7 @@ void strike_close_api_to_new(struct sim_host *h)
 
 bool strike_is_off(const struct sim_host *h)
 {
-    return h->process == NULL || !h->has_power;
+    return !h->has_power || (h->process == NULL && h->off_until_ms == UINT64_MAX);
 }
 
 void mend_process(struct sim_host *h)

@@ -42,6 +42,7 @@ void strike_hang_system_disk(struct sim_host *h);
 void fault_room_again(void *arg);
 void fault_log_room_again(void *arg);
 
+/* A host that is about to start again by itself does not count. */
 bool strike_is_off(const struct sim_host *h);
 void mend_process(struct sim_host *h); /* starts it, unless it runs */
 void mend_network(struct sim_host *h);

@@ -509,6 +509,9 @@ static void invoke(struct client *c, uint32_t content)
     c->tries = 0;
     c->invoked = w->order++;
     c->began_ms = world_ms(w);
+    if (stores(c->op) && w->images[c->image].offered_ms == 0) {
+        w->images[c->image].offered_ms = c->began_ms;
+    }
     c->busy = true;
     w->busy++;
     try_now(c);

@@ -104,8 +104,12 @@ void owed_told(struct world *w, struct sim_host *by, unsigned image, const struc
         owed_refused(w, image, e->op);
     } else if (e->outcome == OUTCOME_OK && e->op == OP_stage) {
         owe(w, image, e->value, true, began_ms);
-    } else if (e->outcome == OUTCOME_OK && (e->op == OP_upload || e->content != 0)) {
-        owe_active(by, image, e->op == OP_upload ? e->value : e->content, began_ms);
+    } else if (e->outcome == OUTCOME_OK && e->op == OP_upload) {
+        owe_active(by, image, e->value, began_ms);
+    } else if (e->outcome == OUTCOME_OK && e->content != 0) {
+        /* After an import or a lost answer, the data is older than the request that sees it. */
+        uint64_t offered_ms = w->images[image].offered_ms;
+        owe_active(by, image, e->content, offered_ms != 0 ? offered_ms : began_ms);
     }
 }
 

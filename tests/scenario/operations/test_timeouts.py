@@ -22,6 +22,7 @@ def long_elections(site, results):
 
 def short_silence(site, results):
     hosts = one, two, three = site.cluster(3)
+    time.sleep(4)  # a new host knows only from its first probes that the others run, and no status shows those
     for name, value in (("suspect_ms", "100ms"), ("down_ms", "200ms")):
         code, said = one.command("config", "set", name, value)
         results.equal(f"{name} = {value} is accepted", code, 0)

@@ -74,6 +74,9 @@ struct image_ctx {
     /* random for each process: session ids begin with these bytes, so that a restarted host finds
      * the sessions of its previous process (cluster/upload_sessions.c) */
     uint8_t boot[4];
+    /* Pipelines may outlive their requests, for example in a seal, and call peers until they are
+     * freed. So a worker that stops waits for them. */
+    unsigned pipelines;
 };
 
 /* The result of a service call: @status 0 with @result (borrowed JSON, may be NULL), or an error

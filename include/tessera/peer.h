@@ -203,7 +203,9 @@ void peer_client_disconnect(struct peer_client *client);
 /* Frees memory that was not needed since the last call (bufpool_shrink), and closes idle
  * connections to caches. Thread: the loop's. */
 void peer_client_shrink(struct peer_client *client);
-/* Pending calls get TSR_ECANCELED, and then @cb runs. */
+/* Pending calls and all later ones get TSR_ECANCELED. The client exists until it is closed. */
+void peer_client_stop(struct peer_client *client);
+/* Stops the client, frees it when its calls have ended, and then runs @cb. */
 void peer_client_close(struct peer_client *client, void (*cb)(void *arg), void *arg);
 
 struct peer_server;

@@ -132,7 +132,6 @@ struct worker {
     struct task close_task;
     struct timer rest_timer;
     bool lacks_socket; /* the local socket had no room at the start */
-    unsigned closing;  /* parts still to be closed */
 };
 int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err *err);
 /* Call it from the control loop, where worker_closed(d) runs when everything is closed. */

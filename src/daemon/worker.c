@@ -207,36 +207,55 @@ int worker_open(struct daemon *d, unsigned number, struct worker *w, struct err 
 
 /* --- closing: HTTP first (requests finish), then what they used ----------------------------- */
 
-static void part_closed(void *arg)
+enum { LOOK_MS = 10 };
+
+static void wait_with(struct worker *w, void (*look)(struct timer *timer))
+{
+    timer_stop(&w->rest_timer);
+    timer_init(&w->rest_timer, w->loop, look);
+    look(&w->rest_timer);
+}
+
+static void peers_closed(void *arg)
 {
     struct worker *w = arg;
-    if (--w->closing == 0) {
-        daemon_worker_closed(w->d);
+    daemon_worker_closed(w->d);
+}
+
+/* A seal or a refill's report runs to its end without a client, and then calls the other hosts. */
+static void await_pipelines(struct timer *timer)
+{
+    struct worker *w = container_of(timer, struct worker, rest_timer);
+    if (w->core.image.pipelines > 0) {
+        timer_start(timer, LOOK_MS);
+        return;
     }
+    peer_client_close(w->peers, peers_closed, w);
+}
+
+static void peer_server_closed(void *arg)
+{
+    wait_with(arg, await_pipelines);
 }
 
 /* Requests whose clients disconnected may still have hashes, chunks and image.abort under way,
- * which call back on this loop and use its buffers. */
+ * which call back on this loop and use its buffers. What is left after them must not wait for other
+ * hosts, so its calls fail. The client for peers is freed only when nothing can call any more. */
 static void rest_wait(struct timer *timer)
 {
-    enum { LOOK_MS = 10 };
     struct worker *w = container_of(timer, struct worker, rest_timer);
     if (api_busy(w->api) || metric_get(METRIC_uploads_active) > 0 ||
         metric_get(METRIC_downloads_active) > 0 || host_worker_busy(&w->core)) {
         timer_start(timer, LOOK_MS);
         return;
     }
-    w->closing = 2;
-    peer_server_close(w->peer_server, part_closed, w);
-    peer_client_close(w->peers, part_closed, w);
+    peer_client_stop(w->peers);
+    peer_server_close(w->peer_server, peer_server_closed, w);
 }
 
 static void importer_closed(void *arg)
 {
-    struct worker *w = arg;
-    timer_stop(&w->rest_timer);
-    timer_init(&w->rest_timer, w->loop, rest_wait);
-    rest_wait(&w->rest_timer);
+    wait_with(arg, rest_wait);
 }
 
 /* Imports continue on another host, or here after the next start. */

@@ -201,22 +201,30 @@ static void client_close_task(struct task *task)
 
 void peer_client_check_closed(struct peer_client *client)
 {
-    if (client->closing && !client->close_posted && client_quiet(client)) {
+    if (client->close_task.run != NULL && !client->close_posted && client_quiet(client)) {
         client->close_posted = true;
         loop_post(client->net.loop, &client->close_task);
     }
 }
 
-void peer_client_close(struct peer_client *client, void (*cb)(void *arg), void *arg)
+void peer_client_stop(struct peer_client *client)
 {
-    tsr_assert(!client->closing);
+    if (client->closing) {
+        return;
+    }
     client->closing = true;
-    client->close_cb = cb;
-    client->close_arg = arg;
-    client->close_task.run = client_close_task;
     list_each(node, &client->channels)
     {
         channel_close(container_of(node, struct channel, node));
     }
+}
+
+void peer_client_close(struct peer_client *client, void (*cb)(void *arg), void *arg)
+{
+    tsr_assert(client->close_task.run == NULL);
+    client->close_cb = cb;
+    client->close_arg = arg;
+    client->close_task.run = client_close_task;
+    peer_client_stop(client);
     peer_client_check_closed(client);
 }

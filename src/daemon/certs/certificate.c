@@ -225,6 +225,9 @@ int certificate_mend(struct daemon *d, struct err *err)
 static int renew_at_once(struct daemon *d, struct err *err)
 {
     struct authority a;
+    if (atomic_load(&d->host.stopping)) { /* some of its workers may have closed their links */
+        return err_set(err, TSR_EUNAVAILABLE, "this host is stopping");
+    }
     if (!clock_plausible(d, loop_wall_us(d->control) / 1000000)) {
         return err_set(err, TSR_ECONFLICT, "this host's clock is wrong: set it first");
     }

@@ -206,6 +206,7 @@ void world_close(struct world *w)
     meta_detach(w->meta);
     world_reserves_nothing(w);
     check_int(metric_get(METRIC_uploads_active), 0);
+    check_int(w->ctx.pipelines, 0);
     check_int(metric_get(METRIC_downloads_active), 0);
     cluster_end(&w->c);
     meta_close(w->meta);

@@ -374,6 +374,24 @@ static void closing_the_client_ends_its_calls_first(void **state)
     world_free(w);
 }
 
+static void a_stopped_client_cancels_calls_until_it_is_closed(void **state)
+{
+    (void)state;
+    struct world *w = world_new(64 << 20);
+    struct probe pending, later;
+    probe_start(&pending, w->net, 2, PEER_SEAL, text("x"), nothing(), 0);
+    run_until_held(w, 1);
+    peer_client_stop(w->client);
+    test_run_until(w->loop, &pending.done, 5000);
+    check_code(pending.status, TSR_ECANCELED);
+    for (unsigned i = 0; i < 10; i++) { /* the client is idle between these calls */
+        probe_start(&later, w->net, 2, PEER_CONTROL, text("x"), nothing(), 0);
+        test_run_until(w->loop, &later.done, 5000);
+        check_code(later.status, TSR_ECANCELED);
+    }
+    world_free(w);
+}
+
 struct chain {
     struct peer_call call;
     struct world *w;
@@ -424,4 +442,5 @@ TEST_MAIN(cmocka_unit_test(a_call_is_echoed),
           cmocka_unit_test(a_server_of_another_name_is_not_spoken_to),
           cmocka_unit_test(wrong_clusters_and_foreign_certificates_are_refused),
           cmocka_unit_test(closing_the_client_ends_its_calls_first),
+          cmocka_unit_test(a_stopped_client_cancels_calls_until_it_is_closed),
           cmocka_unit_test(a_callback_may_call_again_and_close))

@@ -104,12 +104,8 @@ void owed_told(struct world *w, struct sim_host *by, unsigned image, const struc
         owed_refused(w, image, e->op);
     } else if (e->outcome == OUTCOME_OK && e->op == OP_stage) {
         owe(w, image, e->value, true, began_ms);
-    } else if (e->outcome == OUTCOME_OK && e->op == OP_upload) {
-        owe_active(by, image, e->value, began_ms);
-    } else if (e->outcome == OUTCOME_OK && e->content != 0) {
-        /* After an import or a lost answer, the data is older than the request that sees it. */
-        uint64_t offered_ms = w->images[image].offered_ms;
-        owe_active(by, image, e->content, offered_ms != 0 ? offered_ms : began_ms);
+    } else if (e->outcome == OUTCOME_OK && (e->op == OP_upload || e->content != 0)) {
+        owe_active(by, image, e->op == OP_upload ? e->value : e->content, began_ms);
     }
 }
 
@@ -264,9 +260,14 @@ static void forget(struct world *w, struct debt *debt, unsigned hosts)
 }
 
 /* A replica may be damaged after the activation, but before the client has the answer. There was no
- * debt yet in which note_damage and forget could have noted that. */
+ * debt yet in which note_damage and forget could have noted that. A client may see an imported
+ * image much later. Damage from before its request counts only if no disk has the manifest. */
 static void note_early_damage(struct world *w, struct debt *debt, uint64_t began_ms)
 {
+    uint64_t offered_ms = w->images[debt->image].offered_ms;
+    if (offered_ms != 0 && !more_copies_than(w, content_blobs(debt->content)[0], 0)) {
+        began_ms = offered_ms;
+    }
     json_auto_t *image = record_of(w, debt);
     unsigned lost = 0, held = 0, went_back = 0;
     for (unsigned n = 1; image != NULL && n <= w->host_count; n++) {

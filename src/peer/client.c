@@ -1,9 +1,9 @@
 /* Calls from one loop to other hosts. This file finds the channel (connection) for a call.
  *
  * There are two channels to each host. Calls with large bodies, in either direction, have their
- * own, so that small calls never wait behind them. When the client closes, calls end with
- * TSR_ECANCELED, and connections close. When no entry and no connection is left, the client is
- * freed, and the close callback runs from the loop. */
+ * own, so that small calls never wait behind them. When the client stops, calls end with
+ * TSR_ECANCELED, and connections close. A client that is also closed is freed when no entry and no
+ * connection is left, and the close callback then runs from the loop. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -42,8 +42,7 @@ static void space_preview(struct api_req *r)
                    "The request body must be an object with a list of IDs as `images`.");
         return;
     }
-    api_cluster_call(r, "space.preview", json_pack("{s:o}", "images", json_deep_copy(selection)),
-                     200);
+    api_cluster_call(r, "space.preview", json_pack("{s:O}", "images", selection), 200);
 }
 
 static void backlog(struct api_req *r)

@@ -5,8 +5,7 @@
 #include "api/face.h"
 
 /* Calls @method of the cluster service, and replies with @status and its result, or with the error.
- * Takes the reference to @args, which may be NULL. Another thread gets it, so keep no part of it.
- */
+ * Takes the reference to @args, which may be NULL. */
 void api_cluster_call(struct api_req *r, const char *method, json_t *args, int status);
 /* The same for a method whose result or error may name images that the caller does not see. */
 void api_cluster_call_seen(struct api_req *r, const char *method, json_t *args, int status);

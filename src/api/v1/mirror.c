@@ -187,9 +187,8 @@ static void mirror_put(struct api_req *r)
         return;
     }
     api_cluster_call(r, "image.mirror",
-                     json_pack("{s:s,s:o,s:b,s:s?}", "id", r->args[0], "mirror",
-                               json_deep_copy(mirror), "create", json_bool(body, "create", false),
-                               "name", json_str(body, "name")),
+                     json_pack("{s:s,s:O,s:b,s:s?}", "id", r->args[0], "mirror", mirror, "create",
+                               json_bool(body, "create", false), "name", json_str(body, "name")),
                      204);
 }
 

@@ -31,8 +31,7 @@ void api_stop_check_many(struct api_req *r)
                json_array_append_new(hosts, json_stringn(at, size)) == 0;
         at = at[size] == ',' ? at + size + 1 : NULL;
     }
-    json_t *args =
-        good ? json_pack("{s:o,s:s?}", "hosts", json_deep_copy(hosts), "zone", zone) : NULL;
+    json_t *args = good ? json_pack("{s:O,s:s?}", "hosts", hosts, "zone", zone) : NULL;
     if (args == NULL) {
         api_errorf(r, TSR_EINVAL, "Name hosts (hosts=NAME,NAME), a zone (zone=ZONE), or both.");
         return;

@@ -22,7 +22,7 @@ void api_setting_put(struct api_req *r)
     }
     json_t *args = caller_args(r);
     (void)json_set_str(args, "name", r->args[0]);
-    (void)json_object_set_new(args, "value", json_deep_copy(value));
+    (void)json_object_set(args, "value", value);
     api_cluster_call(r, "setting.put", args, 204);
 }
 

@@ -170,6 +170,7 @@ static void cluster_closed(void *arg)
 static void peers_closed(void *arg)
 {
     struct local_host *h = arg;
+    takeover_close(h);
     cluster_close(h->cluster, cluster_closed, h);
 }
 

@@ -137,6 +137,17 @@ int takeover_open(struct local_host *h, struct err *err)
     return 0;
 }
 
+/* Consensus has halted without changing a log, so the next start finds the same evidence. */
+static void leave_split_to_next_start(void *arg, const struct rollback_split *split)
+{
+    (void)arg, (void)split;
+}
+
+void takeover_close(struct local_host *h)
+{
+    rollback_watch(h->consensus, leave_split_to_next_start, NULL);
+}
+
 void takeover_free(struct local_host *h)
 {
     if (h->takeover != NULL) {

@@ -342,7 +342,6 @@ int daemon_run(struct daemon *d)
     the_daemon = d;
     (void)sigaction(SIGBUS, &bus, NULL);
     kv_on_damage(page_damaged);
-    stop_init(d);
     int rv = older_hosts_check(d, &err);
     if (rv == 0) {
         rv = local_host_open(&d->host, &err);

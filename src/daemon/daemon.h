@@ -171,7 +171,7 @@ struct daemon {
     struct worker workers[WORKERS_MAX];
     uint64_t connections_max; /* for clients: the setting, or fewer */
     unsigned worker_count, workers_open;
-    struct timer stop_timer, certificate_timer, manager_timer;
+    struct timer certificate_timer, manager_timer;
     struct cert_uses certs; /* in use */
     struct host_trust trust;
     struct installed installed;
@@ -268,7 +268,6 @@ void manager_forming(const char *status);
 void manager_serving(struct daemon *d);
 void manager_stopping(struct daemon *d);
 /* stop.c: SIGTERM, once the host is open (@arg is the daemon). */
-void stop_init(struct daemon *d);
 void stop_begin(void *arg);
 /* Tells the log and the service manager, and ends the process if stopping takes too long. */
 void stop_announce(struct daemon *d);

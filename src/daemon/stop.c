@@ -1,8 +1,9 @@
 /* How the daemon stops. The host leaves (host/stop.c), and the workers let their requests finish.
  * Then the daemon closes its own parts, the host, and the links, in reverse order of their opening.
  * The control loop ends last. */
+#include <pthread.h>
 #include <stdlib.h>
-#include <unistd.h>
+#include <uv.h>
 
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
@@ -21,7 +22,6 @@ static struct timer cut_timer; /* fires just before the workers cut their reques
 static void links_closed(void *arg)
 {
     struct daemon *d = arg;
-    timer_stop(&d->stop_timer);
     timer_stop(&cut_timer);
     signals_stop();
     uv_loop_stop(d->control);
@@ -86,22 +86,42 @@ void daemon_worker_closed(struct daemon *d)
     loop_post(d->control, &t->task);
 }
 
+static void on_cut(struct timer *timer)
+{
+    (void)timer;
+    finish_log_cut(false);
+}
+
 static void host_left(void *arg)
 {
     struct daemon *d = arg;
     uint64_t drain_ms = (uint64_t)d->cfg.drain_timeout_ms;
+    timer_init(&cut_timer, d->control, on_cut);
     timer_start(&cut_timer, drain_ms > NAME_EARLY_MS ? drain_ms - NAME_EARLY_MS : 0);
     for (unsigned i = 0; i < d->worker_count; i++) {
         worker_close(&d->workers[i]);
     }
 }
 
-/* Something did not close in time. Ending now loses nothing that was acknowledged. */
-static void on_time_out(struct timer *timer)
+/* Ending then loses nothing that was acknowledged. This is a thread and no timer, because the main
+ * thread itself waits for the disks and the pools after its loop has ended. */
+static void *exit_after(void *limit_ms)
 {
-    (void)timer;
+    uv_sleep(*(const unsigned *)limit_ms);
     log_warn("daemon", "stopping took too long: exiting at once");
     log_exit(0);
+}
+
+static void limit_stop(const struct daemon *d)
+{
+    static unsigned limit_ms; /* the thread may outlive @d */
+    pthread_t thread;
+    limit_ms = (unsigned)d->cfg.drain_timeout_ms + CLOSE_GRACE_MS;
+    if (pthread_create(&thread, NULL, exit_after, &limit_ms) != 0) {
+        log_warn("daemon", "this stop has no time limit, because no thread can be started");
+        return;
+    }
+    (void)pthread_detach(thread);
 }
 
 void stop_announce(struct daemon *d)
@@ -109,13 +129,7 @@ void stop_announce(struct daemon *d)
     log_info("daemon", "stopping");
     manager_stopping(d);
     atomic_store(&d->draining, true);
-    timer_start(&d->stop_timer, (uint64_t)d->cfg.drain_timeout_ms + CLOSE_GRACE_MS);
-}
-
-static void on_cut(struct timer *timer)
-{
-    (void)timer;
-    finish_log_cut(false);
+    limit_stop(d);
 }
 
 void stop_begin(void *arg)
@@ -126,10 +140,4 @@ void stop_begin(void *arg)
     }
     stop_announce(d);
     local_host_leave(&d->host, host_left, d);
-}
-
-void stop_init(struct daemon *d)
-{
-    timer_init(&d->stop_timer, d->control, on_time_out);
-    timer_init(&cut_timer, d->control, on_cut);
 }

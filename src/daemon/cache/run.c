@@ -79,7 +79,6 @@ static void on_reload(void *role)
 static void local_closed(void *role)
 {
     struct cache_role *r = role;
-    timer_stop(&r->d->stop_timer);
     signals_stop();
     uv_loop_stop(r->loop);
 }
@@ -276,7 +275,6 @@ int role_run_cache(struct daemon *d)
     struct cache_role r = {.d = d, .loop = d->control, .cfg = &d->cfg};
     struct err err = {0};
     list_init(&r.records.list);
-    stop_init(d);
     int rv = open_all(&r, &err);
     if (rv != 0) {
         log_exit(daemon_start_failed(d, rv, &err));

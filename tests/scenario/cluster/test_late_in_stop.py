@@ -1,18 +1,28 @@
-"""Work that reaches a host's links late in its stop: a seal that it has given up, and a new certificate. It must end in order, and lose nothing."""
+"""Work that reaches a host's links late in its stop: a seal that it has given up, and a new certificate. It must end in order, and lose nothing.
+
+A disk that hangs in the last step of a stop must not keep the process beyond the stop's time limit."""
 import os
 import pathlib
 import socket
 import time
+from unittest import mock
 
 import lib
 from lib import bent, machines
 
 DATA = bytes(300_000)  # zeros have no chunks, so only the seal waits for the slow index
 SLOW_INDEX = pathlib.Path("bent-index")
+SLOW_MAIN_THREAD = pathlib.Path("bent-main")
 
 
 def log_of(host):
     return "".join(path.read_text(errors="replace") for path in host.config.parent.glob("*.log"))
+
+
+def bent_cluster(site, count, **settings):
+    os.chdir(site.dir)  # bent.c reads its files there
+    with mock.patch.dict(os.environ, LD_PRELOAD=bent.preloaded(site.dir)):
+        return site.cluster(count, **settings)
 
 
 def renewal(site, results):
@@ -29,9 +39,7 @@ def renewal(site, results):
 
 
 def upload_in_pieces(site, results):
-    os.chdir(site.dir)  # bent.c reads its files there
-    os.environ["LD_PRELOAD"] = bent.preloaded(site.dir)
-    hosts = site.cluster(3)
+    hosts = bent_cluster(site, 3)
     first = hosts[0]
     image = first.create("pieces")
     path = "/v1/uploads/" + first.call("POST", "/v1/uploads", {"image": image, "size": len(DATA)}).json()["id"]
@@ -50,5 +58,19 @@ def upload_in_pieces(site, results):
     results.check("the others complete the image", next(host for host in hosts if host is not sealing).serves((image, DATA)))
 
 
+def hanging_disk(site, results):
+    host, = bent_cluster(site, 1, drain_timeout_ms="1s")
+    image = host.upload(seed=1)
+    host.settle()
+    SLOW_MAIN_THREAD.write_text("600000")  # that thread closes the index, after its loop has ended
+    host.process.terminate()
+    ended = lib.wait_until(lambda: host.process.poll() is not None, 60)
+    SLOW_MAIN_THREAD.unlink()
+    results.check("a host whose index cannot be closed ends at the time limit, and says so", ended and "stopping took too long" in log_of(host))
+    host.kill()
+    host.start()
+    results.check("after its next start, it serves the image", host.serves(image))
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("late_in_stop", renewal, upload_in_pieces))
+    raise SystemExit(machines.run("late_in_stop", renewal, upload_in_pieces, hanging_disk))

@@ -2,6 +2,7 @@
  * in its working directory say at each call:
  *   bent-sync    milliseconds that fsync and fdatasync take longer
  *   bent-index   the same, but only for the thread that writes the chunk index
+ *   bent-main    the same, but only for the main thread
  *   bent-apply   milliseconds that each write takes longer in the thread that applies the log
  *   bent-list    milliseconds that the listing of a directory of chunks takes longer
  *   bent-clock   seconds that CLOCK_REALTIME is ahead (or, below zero, behind)
@@ -47,7 +48,8 @@ static long number_for_thread(const char *name, const char *path)
 
 static void linger(void)
 {
-    sleep_ms(number_in("bent-sync") + number_for_thread("index", "bent-index"));
+    long main_ms = gettid() == getpid() ? number_in("bent-main") : 0;
+    sleep_ms(number_in("bent-sync") + number_for_thread("index", "bent-index") + main_ms);
 }
 
 ssize_t pwrite(int fd, const void *data, size_t size, off_t offset)

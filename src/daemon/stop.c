@@ -9,6 +9,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
+#include "tessera/base/str.h"
 #include "tessera/cluster.h"
 #include "tessera/sys/signal.h"
 
@@ -18,6 +19,12 @@ enum {
 };
 
 static struct timer cut_timer; /* fires just before the workers cut their requests */
+
+/* For the thread that keeps the time limit, which may outlive the daemon's memory. */
+static struct {
+    unsigned ms;
+    char host[64];
+} limit;
 
 static void links_closed(void *arg)
 {
@@ -105,19 +112,21 @@ static void host_left(void *arg)
 
 /* Ending then loses nothing that was acknowledged. This is a thread and no timer, because the main
  * thread itself waits for the disks and the pools after its loop has ended. */
-static void *exit_after(void *limit_ms)
+static void *exit_at_limit(void *arg)
 {
-    uv_sleep(*(const unsigned *)limit_ms);
+    (void)arg;
+    log_set_host(limit.host);
+    uv_sleep(limit.ms);
     log_warn("daemon", "stopping took too long: exiting at once");
     log_exit(0);
 }
 
 static void limit_stop(const struct daemon *d)
 {
-    static unsigned limit_ms; /* the thread may outlive @d */
     pthread_t thread;
-    limit_ms = (unsigned)d->cfg.drain_timeout_ms + CLOSE_GRACE_MS;
-    if (pthread_create(&thread, NULL, exit_after, &limit_ms) != 0) {
+    limit.ms = (unsigned)d->cfg.drain_timeout_ms + CLOSE_GRACE_MS;
+    (void)str_copy(limit.host, sizeof(limit.host), log_host());
+    if (pthread_create(&thread, NULL, exit_at_limit, NULL) != 0) {
         log_warn("daemon", "this stop has no time limit, because no thread can be started");
         return;
     }

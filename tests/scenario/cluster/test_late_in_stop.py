@@ -15,10 +15,6 @@ SLOW_INDEX = pathlib.Path("bent-index")
 SLOW_MAIN_THREAD = pathlib.Path("bent-main")
 
 
-def log_of(host):
-    return "".join(path.read_text(errors="replace") for path in host.config.parent.glob("*.log"))
-
-
 def bent_cluster(site, count, **settings):
     os.chdir(site.dir)  # bent.c reads its files there
     with mock.patch.dict(os.environ, LD_PRELOAD=bent.preloaded(site.dir)):
@@ -48,12 +44,12 @@ def upload_in_pieces(site, results):
     SLOW_INDEX.write_text("3000")
     results.equal("the seal is accepted", first.call("POST", path + "/seal", {}).status, 202)
     begun = f"upload of image={image}"
-    lib.wait_for(lambda: any(begun in log_of(host) for host in hosts), 60, 0.05)
-    sealing = next(host for host in hosts if begun in log_of(host))
+    lib.wait_for(lambda: any(begun in host.log() for host in hosts), 60, 0.05)
+    sealing = next(host for host in hosts if begun in host.log())
     time.sleep(1)  # the log does not say when the seal begins
     sealing.process.terminate()
     results.equal("the host that seals ends without a crash", sealing.process.wait(60), 0)
-    results.check("and in order", " stopped\n" in log_of(sealing))
+    results.check("and in order", " stopped\n" in sealing.log())
     SLOW_INDEX.unlink()
     results.check("the others complete the image", next(host for host in hosts if host is not sealing).serves((image, DATA)))
 
@@ -66,7 +62,7 @@ def hanging_disk(site, results):
     host.process.terminate()
     ended = lib.wait_until(lambda: host.process.poll() is not None, 60)
     SLOW_MAIN_THREAD.unlink()
-    results.check("a host whose index cannot be closed ends at the time limit, and says so", ended and "stopping took too long" in log_of(host))
+    results.check("a host whose index cannot be closed ends at the time limit, and says so", ended and f"host={host.name} stopping took too long" in host.log())
     host.kill()
     host.start()
     results.check("after its next start, it serves the image", host.serves(image))

@@ -3,7 +3,7 @@
     argv: [tessera, ok-to-stop, "{{ tessera_name }}", -o, json]
   register: tessera_ok
   changed_when: false
-  failed_when: tessera_ok.rc not in [0, 1]
+  failed_when: not tessera_may_stop | bool
   until: tessera_may_stop | bool
   retries: "{{ tessera_tries }}"
   delay: 2

@@ -110,8 +110,8 @@ static void host_left(void *arg)
     }
 }
 
-/* Ending then loses nothing that was acknowledged. This is a thread and no timer, because the main
- * thread itself waits for the disks and the pools after its loop has ended. */
+/* Exiting loses nothing that was acknowledged. A timer would not do, because the main thread still
+ * waits for the disks and the pools after its loop has ended. */
 static void *exit_at_limit(void *arg)
 {
     (void)arg;

@@ -3,7 +3,6 @@
  * The control loop ends last. */
 #include <pthread.h>
 #include <stdlib.h>
-#include <uv.h>
 
 #include "daemon/daemon.h"
 #include "tessera/base/assert.h"
@@ -11,6 +10,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/cluster.h"
+#include "tessera/sys/clock.h"
 #include "tessera/sys/signal.h"
 
 enum {
@@ -116,7 +116,7 @@ static void *exit_at_limit(void *arg)
 {
     (void)arg;
     log_set_host(limit.host);
-    uv_sleep(limit.ms);
+    clock_sleep_ms(limit.ms);
     log_warn("daemon", "stopping took too long: exiting at once");
     log_exit(0);
 }

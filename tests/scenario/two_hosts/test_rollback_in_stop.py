@@ -28,7 +28,7 @@ def rollback_of_partner(site, results):
     good.process.terminate()
     lib.wait_for(lambda: event.read_text() == "drop\n" and not good.status(), 30)
     back.start()
-    lib.wait_until(lambda: good.process.poll() is not None or "gone back in time" in good.log(), 30)
+    lib.wait_at_most(lambda: good.process.poll() is not None or "gone back in time" in good.log(), 30)
     slow.unlink()
     results.check("a host learns late in its stop that the other one went back in time", "gone back in time" in good.log())
     results.equal("and ends in order", (good.process.wait(60), good.log().split()[-1]), (0, "stopped"))

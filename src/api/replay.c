@@ -41,7 +41,16 @@ static bool fingerprint(struct api_req *r)
         return false;
     }
     const char *name = is_replace(r) ? api_param(r, "name") : NULL;
-    if (name != NULL) { /* that route has it in place of a body */
+    const char *visibility = is_replace(r) ? api_param(r, "visibility") : NULL;
+    const char *from = is_replace(r) ? api_param(r, "from") : NULL;
+    if (visibility != NULL || from != NULL) {
+        buf_auto_t all = {0};
+        if (buf_printf(&all, "%s\n%s\n%s", visibility != NULL ? visibility : "",
+                       from != NULL ? from : "", name != NULL ? name : "") != 0) {
+            return false;
+        }
+        digest_of(DIGEST_SHA256, all.data, strlen(all.data), hash);
+    } else if (name != NULL) { /* that route has it in place of a body */
         digest_of(DIGEST_SHA256, name, strlen(name), hash);
     } else if ((r->route->flags & API_IDENTITY) != 0) { /* the body may contain a password */
         identity_mac(r->o->identity, text != NULL ? text : "", size, hash);

@@ -12,6 +12,7 @@
 #include "tessera/base/str.h"
 #include "tessera/model/image_fields.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/image_version.h"
 
 /* --- the metadata --------------------------------------------------------------------------- */
 
@@ -41,7 +42,7 @@ json_t *metadata_settable(const json_t *record)
     json_object_foreach_safe(out, next, key, value)
     {
         if (json_is_null(value) || is_of_export(key, value) ||
-            strncmp(key, "os_glance_", 10) == 0) {
+            (str_starts(key, "os_glance_") && !str_starts(key, VERSION_PREFIX))) {
             (void)json_object_del(out, key);
         }
     }

@@ -9,12 +9,16 @@
 #include "tessera/base/id.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_version.h"
 
 /* These names are no fields, but have rules of their own. */
 static const struct image_field special[] = {
     {"location", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
     {"deleted", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
     {"deleted_at", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
+    {VERSION_PUBLISHED, .class = FIELD_CUSTOM, .kind = VALUE_CUSTOM},
+    {VERSION_BUILD, .class = FIELD_CUSTOM, .kind = VALUE_CUSTOM},
+    {VERSION_STATE, .class = FIELD_CUSTOM, .kind = VALUE_CUSTOM},
     {"kernel_id", .class = FIELD_CUSTOM, .kind = VALUE_UUID_NULL},
     {"ramdisk_id", .class = FIELD_CUSTOM, .kind = VALUE_UUID_NULL},
     {"cinder_encryption_key_deletion_policy", .class = FIELD_CUSTOM, .kind = VALUE_WORD,

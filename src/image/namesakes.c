@@ -12,15 +12,16 @@ static bool is(const json_t *record, const char *key, const char *value)
     return strcmp(json_str_or(record, key, ""), value) == 0;
 }
 
-/* Appends the listed images with that name and visibility to @out. @owner NULL: of any owner. */
+/* Appends the images with that name and visibility to @out. @owner NULL: of any owner. */
 static int list_named(struct meta_view *view, const char *name, const char *visibility,
-                      const char *owner, json_t *out)
+                      const char *owner, bool hidden, json_t *out)
 {
     const struct meta_filter filters[] = {
         {.field = "name", .compare = CMP_EQ, .values = &name, .value_count = 1},
         {.field = "owner", .compare = CMP_EQ, .values = &owner, .value_count = 1}};
     struct meta_image_query query = {.admin = true,
                                      .visibility = visibility,
+                                     .hidden = hidden,
                                      .filters = filters,
                                      .filter_count = owner != NULL ? 2 : 1,
                                      .limit = PAGE};
@@ -44,7 +45,7 @@ static int check_public_owners(struct meta_view *view, const json_t *version, st
 {
     json_auto_t *listed = tsr_need(json_array());
     bool owned = json_str(version, "owner") != NULL;
-    int rv = list_named(view, json_str(version, "name"), "public", NULL, listed);
+    int rv = list_named(view, json_str(version, "name"), "public", NULL, false, listed);
     for (size_t i = 0; rv == 0 && i < json_array_size(listed); i++) {
         const json_t *other = json_array_get(listed, i);
         const char *id = json_str(other, "id"), *owner = json_str(other, "owner");
@@ -77,8 +78,8 @@ static int refuse_narrower(const json_t *old, struct err *err)
     const char *visibility = json_str(old, "visibility");
     return err_set(err, TSR_ECONFLICT,
                    "Image %s has this name and is %s, so other projects would lose the name. Make "
-                   "the new version %s too.",
-                   json_str(old, "id"), visibility, visibility);
+                   "the new version %s too, as --%s does.",
+                   json_str(old, "id"), visibility, visibility, visibility);
 }
 
 /* Every project that finds @old by its name must find @version. Adds to @members those that need a
@@ -114,23 +115,32 @@ static bool is_other_version(const json_t *version, const json_t *image)
            is(image, "owner", json_str_or(version, "owner", ""));
 }
 
+int namesakes_list(struct meta_view *view, const json_t *version, bool hidden, json_t **images_out)
+{
+    json_t *images = *images_out = tsr_need(json_array());
+    int rv = list_named(view, json_str(version, "name"), "all", json_str(version, "owner"), hidden,
+                        images);
+    for (size_t i = json_array_size(images); i-- > 0;) {
+        if (!is_other_version(version, json_array_get(images, i))) {
+            (void)json_array_remove(images, i);
+        }
+    }
+    return rv;
+}
+
 int namesakes_find(struct meta_view *view, const struct caller *caller, const json_t *version,
                    json_t **images_out, json_t **members_out, struct err *err)
 {
-    json_auto_t *listed = tsr_need(json_array()), *images = tsr_need(json_array());
-    json_auto_t *members = tsr_need(json_object());
+    json_auto_t *listed = NULL, *members = tsr_need(json_object());
     int rv = is(version, "visibility", "public") ? check_public_owners(view, version, err) : 0;
     if (rv == 0) {
-        rv = list_named(view, json_str(version, "name"), "all", json_str(version, "owner"), listed);
+        rv = namesakes_list(view, version, false, &listed);
     }
     if (rv != 0) {
         return rv;
     }
     for (size_t i = 0; i < json_array_size(listed); i++) {
         json_t *old = json_array_get(listed, i);
-        if (!is_other_version(version, old)) {
-            continue;
-        }
         rv = policy_image(caller, ACT_MODIFY, old, false, err);
         if (rv != 0) {
             /* Without that, 404 or 403 would seem to concern the new version. */
@@ -140,11 +150,8 @@ int namesakes_find(struct meta_view *view, const struct caller *caller, const js
         if (rv != 0) {
             return rv;
         }
-        if (json_array_append(images, old) != 0) {
-            return TSR_ENOMEM;
-        }
     }
-    *images_out = json_incref(images);
+    *images_out = json_incref(listed);
     *members_out = json_incref(members);
     return 0;
 }

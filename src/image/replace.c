@@ -14,19 +14,22 @@
 #include "image/namesakes.h"
 #include "image/patch.h"
 #include "image/render.h"
+#include "image/succession.h"
 #include "image/webhook/notice.h"
+#include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/meta.h"
 #include "tessera/model/image_fields.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/image_version.h"
 
 struct replacement {
     struct image_ctx *ctx;
     struct caller caller;
     char id[UUID_TEXT + 1];
-    json_t *name;   /* NULL: the image keeps its own */
+    json_t *wishes; /* the members of struct replace_request that were given */
     json_t *record; /* of the image, as it was last read */
     bool switched;  /* a change has succeeded, so this is the look afterwards */
     unsigned attempts;
@@ -57,15 +60,18 @@ static json_t *operation(const char *path, json_t *value)
     return json_pack("{s:s, s:s, s:O}", "op", "replace", "path", path, "value", value);
 }
 
-/* The patch goes through the checks of any other. @name may be NULL. */
-static int add_update(const struct replacement *r, const json_t *record, bool hidden, json_t *name,
-                      json_t *commands, struct err *err)
+/* The patch goes through the checks of any other. *@command_out is borrowed from @commands. */
+static int add_update(const struct replacement *r, const json_t *record, const json_t *wanted,
+                      json_t *commands, json_t **command_out, struct err *err)
 {
+    static const char *const paths[] = {"/os_hidden", "/name", "/visibility"};
     json_auto_t *patch = tsr_need(json_array()), *operations = NULL, *source = NULL;
     json_t *command = NULL;
-    append(patch, operation("/os_hidden", json_boolean(hidden)));
-    if (name != NULL) {
-        append(patch, operation("/name", name));
+    for (size_t i = 0; i < array_len(paths); i++) {
+        json_t *value = json_object_get(wanted, paths[i] + 1);
+        if (value != NULL && !json_equal(value, json_object_get(record, paths[i] + 1))) {
+            append(patch, operation(paths[i], value));
+        }
     }
     int rv = image_patch_parse(patch, false, &operations, err);
     if (rv != 0) {
@@ -82,23 +88,185 @@ static int add_update(const struct replacement *r, const json_t *record, bool hi
                             "version", (json_int_t)json_int(record, "version", 0));
     }
     append(commands, command);
+    *command_out = command;
     return 0;
 }
 
-static int add_member(const struct replacement *r, struct meta_view *view, const json_t *member,
-                      json_t *commands, struct err *err)
+static json_t *member_status(const char *id, const json_t *member)
+{
+    return json_pack("{s:s, s:s, s:s, s:s}", "op", "member.status", "id", id, "member",
+                     json_str(member, "member_id"), "status", json_str(member, "status"));
+}
+
+static int add_member(const struct replacement *r, struct meta_view *view, const json_t *version,
+                      const json_t *member, json_t *commands, struct err *err)
 {
     const char *project = json_str(member, "member_id");
     json_auto_t *present = NULL;
+    /* This changes nothing, but fails if the project has been removed since it was read. */
+    append(commands, member_status(json_str(member, "image_id"), member));
     int rv = meta_member_get(view, r->id, project, &present);
     if (rv == TSR_ENOENT) {
-        rv = policy_image(&r->caller, ACT_MEMBER_ADD, r->record, false, err);
+        rv = policy_image(&r->caller, ACT_MEMBER_ADD, version, false, err);
         append(commands, json_pack("{s:s, s:s, s:s, s:i}", "op", "member.add", "id", r->id,
                                    "member", project, "quota", r->ctx->limits->member_quota));
     }
     if (namesakes_answer_counts(member, present)) {
-        append(commands, json_pack("{s:s, s:s, s:s, s:s}", "op", "member.status", "id", r->id,
-                                   "member", project, "status", json_str(member, "status")));
+        append(commands, member_status(r->id, member));
+    }
+    return rv;
+}
+
+/* One switch, as it follows from what was read. */
+struct move {
+    json_t *version; /* the image's record with its next name and visibility, and not hidden */
+    json_t *listed, *hidden, *members;
+    bool mirrors; /* a mirror repeats what its source has decided, so no rule applies */
+    bool renames; /* it had another name */
+    bool arrives; /* the name does not find it yet */
+    bool returns; /* it is marked as an earlier or a withdrawn version of this name */
+    bool goes_back;
+    int64_t now; /* later than each time in the history */
+};
+
+static void move_free(struct move *m)
+{
+    json_decref(m->version);
+    json_decref(m->listed);
+    json_decref(m->hidden);
+    json_decref(m->members);
+}
+
+static int read_move(const struct replacement *r, struct meta_view *view, struct move *m,
+                     struct err *err)
+{
+    const char *name = json_str_or(r->wishes, "name", json_str(r->record, "name"));
+    json_auto_t *listed = NULL;
+    int rv = check_name(name, err);
+    m->version = tsr_need(json_copy(r->record));
+    (void)json_set_str(m->version, "name", name);
+    (void)json_set_bool(m->version, "os_hidden", false);
+    if (rv != 0 || (rv = namesakes_list(view, m->version, false, &listed)) != 0 ||
+        (rv = namesakes_list(view, m->version, true, &m->hidden)) != 0) {
+        return rv;
+    }
+    m->mirrors = caller_is_admin(&r->caller) && r->caller.mirror_of[0] != '\0';
+    m->renames = strcmp(name, json_str_or(r->record, "name", "")) != 0;
+    m->arrives = m->renames || json_bool(r->record, "os_hidden", false);
+    bool has_rules = !m->mirrors && !m->renames; /* for its marks, which are of its former name */
+    m->goes_back = has_rules && succession_is(r->record, VERSION_EARLIER);
+    m->returns = m->goes_back || (has_rules && succession_is(r->record, VERSION_WITHDRAWN));
+    /* The clock of the host that made the previous switch may be ahead of this one's. */
+    const int64_t latest[] = {succession_latest(listed, NULL), succession_latest(m->hidden, NULL)};
+    m->now = loop_wall_us(r->ctx->loop);
+    for (size_t i = 0; i < array_len(latest); i++) {
+        m->now = m->now > latest[i] ? m->now : latest[i] + 1;
+    }
+    const char *visibility = json_str(r->wishes, "visibility");
+    if (visibility == NULL && m->arrives && m->returns) {
+        visibility = succession_visibility(r->record, listed);
+    } else if (visibility == NULL && m->arrives && !m->mirrors &&
+               (rv = succession_check_audience(r->record, listed, err)) != 0) {
+        return rv;
+    }
+    if (visibility != NULL) {
+        (void)json_set_str(m->version, "visibility", visibility);
+    }
+    return namesakes_find(view, &r->caller, m->version, &m->listed, &m->members, err);
+}
+
+/* The newest listed version that has its data, or NULL. */
+static const json_t *predecessor(const struct move *m)
+{
+    for (size_t i = 0; i < json_array_size(m->listed); i++) {
+        if (image_status_in(json_array_get(m->listed, i), IMAGE_COMPLETE)) {
+            return json_array_get(m->listed, i);
+        }
+    }
+    return NULL;
+}
+
+static int check_move(const struct replacement *r, const struct move *m, struct err *err)
+{
+    const json_t *old = predecessor(m);
+    const char *from = json_str(r->wishes, "from");
+    if (r->switched || m->mirrors || old == NULL) {
+        return 0;
+    }
+    bool is_listed = from == NULL;
+    for (size_t i = 0; i < json_array_size(m->listed) && !is_listed; i++) {
+        is_listed = strcmp(from, json_str_or(json_array_get(m->listed, i), "id", "")) == 0;
+    }
+    if (!is_listed) {
+        return err_set(err, TSR_ECONFLICT, "Image %s has become the listed version meanwhile.",
+                       json_str(old, "id"));
+    }
+    return succession_check_data(r->record, old, err);
+}
+
+/* Hides the listed versions, and marks them. Going back withdraws the earlier ones that it passes.
+ */
+static int add_others(const struct replacement *r, const struct move *m, json_t *commands,
+                      struct err *err)
+{
+    json_auto_t *hide = tsr_need(json_pack("{s:b}", "os_hidden", true));
+    json_auto_t *others = tsr_need(json_copy(m->listed));
+    int64_t last_earlier = succession_latest(m->hidden, VERSION_EARLIER);
+    (void)json_array_extend(others, m->goes_back ? m->hidden : NULL);
+    for (size_t i = 0; i < json_array_size(others); i++) {
+        const json_t *other = json_array_get(others, i);
+        json_t *command = NULL;
+        if (i >= json_array_size(m->listed) &&
+            (!succession_is(other, VERSION_EARLIER) ||
+             succession_time(other) <= succession_time(r->record) ||
+             policy_image(&r->caller, ACT_MODIFY, other, false, NULL) != 0)) {
+            continue;
+        }
+        int rv = add_update(r, other, hide, commands, &command, err);
+        if (rv != 0) {
+            return rv;
+        }
+        if (m->mirrors || !image_status_in(other, IMAGE_COMPLETE)) {
+            continue;
+        }
+        succession_note(command, VERSION_STATE, m->goes_back ? VERSION_WITHDRAWN : VERSION_EARLIER);
+        if (succession_time(other) <= (m->goes_back ? 0 : last_earlier)) {
+            succession_note_time(command, m->now); /* no switch has listed it */
+        }
+    }
+    return 0;
+}
+
+static void note_winner(const struct replacement *r, const struct move *m, json_t *command)
+{
+    if (!m->goes_back) {
+        succession_note_time(command, m->now + 1);
+    }
+    succession_note(command, VERSION_STATE, m->goes_back ? VERSION_RESTORED : NULL);
+    if (m->renames && json_str(json_obj(r->record, "props"), VERSION_BUILD) == NULL) {
+        succession_note(command, VERSION_BUILD, json_str(r->record, "name"));
+    }
+}
+
+static int add_winner(const struct replacement *r, struct meta_view *view, const struct move *m,
+                      json_t *commands, struct err *err)
+{
+    json_t *command = NULL, *member;
+    const char *project;
+    bool succeeds = m->arrives && json_array_size(m->listed) > 0;
+    bool wakes = strcmp(json_str_or(r->record, "visibility", ""), "shared") != 0 &&
+                 strcmp(json_str_or(m->version, "visibility", ""), "shared") == 0;
+    int rv = add_update(r, r->record, m->version, commands, &command, err);
+    if (rv == 0 && !m->mirrors) {
+        note_winner(r, m, command);
+        rv = succeeds || wakes ? succession_drop_members(view, r->record, m->listed, commands) : 0;
+    }
+    json_object_foreach(m->members, project, member)
+    {
+        rv = rv == 0 ? add_member(r, view, m->version, member, commands, err) : rv;
+    }
+    if (json_array_get(commands, json_array_size(commands) - 1) != command) { /* for the answer */
+        append(commands, json_pack("{s:s, s:s}", "op", "image.update", "id", r->id));
     }
     return rv;
 }
@@ -107,34 +275,14 @@ static int add_member(const struct replacement *r, struct meta_view *view, const
 static int add_commands(const struct replacement *r, struct meta_view *view, json_t *commands,
                         struct err *err)
 {
-    json_auto_t *version = tsr_need(json_copy(r->record)), *others = NULL, *members = NULL;
-    const char *project;
-    json_t *member;
-    if (r->name != NULL) {
-        (void)json_object_set(version, "name", r->name);
-    }
-    int rv = check_name(json_str(version, "name"), err);
-    if (rv != 0 || (rv = namesakes_find(view, &r->caller, version, &others, &members, err)) != 0) {
+    struct move m __attribute__((cleanup(move_free))) = {0};
+    int rv = read_move(r, view, &m, err);
+    if (rv != 0 ||
+        (json_array_size(m.listed) == 0 && json_equal(m.version, r->record) && !m.returns) ||
+        (rv = check_move(r, &m, err)) != 0 || (rv = add_others(r, &m, commands, err)) != 0) {
         return rv;
     }
-    for (size_t i = 0; i < json_array_size(others); i++) {
-        rv = add_update(r, json_array_get(others, i), true, NULL, commands, err);
-        if (rv != 0) {
-            return rv;
-        }
-    }
-    json_object_foreach(members, project, member)
-    {
-        rv = add_member(r, view, member, commands, err);
-        if (rv != 0) {
-            return rv;
-        }
-    }
-    if (json_array_size(commands) == 0 && !json_bool(version, "os_hidden", false) &&
-        json_equal(version, r->record)) {
-        return 0;
-    }
-    return add_update(r, r->record, false, r->name, commands, err); /* last: it is the answer */
+    return add_winner(r, view, &m, commands, err);
 }
 
 /* Whether another change has followed ours, and has taken the name from the image again. */
@@ -175,7 +323,7 @@ static void finish(struct replacement *r, int status, const struct err *err)
 {
     json_t *shown = status == 0 ? tsr_need(image_render(r->record)) : NULL;
     change_answer(r->ctx, status, shown, err, r->cb, r->arg);
-    json_decref(r->name);
+    json_decref(r->wishes);
     json_decref(r->record);
     free(r);
 }
@@ -193,9 +341,8 @@ static void submitted(struct meta_submit *req, int status, json_t *result, const
     if (status == 0) {
         r->switched = true;
         (void)json_set_bool(r->record, "os_hidden", false);
-        if (r->name != NULL) {
-            (void)json_object_set(r->record, "name", r->name);
-        }
+        (void)json_object_set(r->record, "name", json_object_get(r->wishes, "name"));
+        (void)json_object_del(r->wishes, "visibility"); /* others may have changed it since */
     }
     attempt(r);
 }
@@ -246,17 +393,23 @@ bool replace_left_rival(struct meta_view *view, const struct caller *caller, con
 }
 
 void replace_versions(struct image_ctx *ctx, const struct caller *caller, const char *id,
-                      const char *name, image_cb cb, void *arg)
+                      const struct replace_request *request, image_cb cb, void *arg)
 {
     struct err err = {0};
-    int rv = name != NULL ? check_name(name, &err) : 0;
+    int rv = request->name != NULL ? check_name(request->name, &err) : 0;
+    if ((request->from != NULL && !uuid_valid(request->from)) ||
+        (request->visibility != NULL &&
+         !image_field_takes_word(image_field_find("visibility"), request->visibility))) {
+        rv = err_set(&err, TSR_EINVAL, "'from' takes an ID, and 'visibility' a visibility.");
+    }
     if (rv != 0) {
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }
     struct replacement *r = tsr_need(calloc(1, sizeof(*r)));
     *r = (struct replacement){.ctx = ctx, .caller = *caller, .cb = cb, .arg = arg};
-    r->name = name != NULL ? tsr_need(json_string(name)) : NULL;
+    r->wishes = tsr_need(json_pack("{s:s*, s:s*, s:s*}", "name", request->name, "visibility",
+                                   request->visibility, "from", request->from));
     if (!str_copy(r->id, sizeof(r->id), id)) {
         r->id[0] = '\0'; /* longer than any id: not found */
     }

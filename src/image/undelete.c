@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "image/succession.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
@@ -119,7 +120,12 @@ static int make_command(struct image_ctx *ctx, const struct caller *caller, cons
     }
     *out = json_pack("{s:s,s:s,s:I}", "op", op, "id", id, "deleted_at",
                      (json_int_t)json_int(json_obj(image, "deleted"), "at", 0));
-    return 0;
+    json_auto_t *more = json_array();
+    rv = strcmp(op, "image.undelete") == 0 ? succession_of_undeleted(view, image, more) : 0;
+    for (size_t i = 0; i < json_array_size(more); i++) {
+        *out = change_batch(*out, SIZE_MAX, json_incref(json_array_get(more, i)));
+    }
+    return rv;
 }
 
 static void submit(struct image_ctx *ctx, const struct caller *caller, const char *id,
@@ -129,6 +135,7 @@ static void submit(struct image_ctx *ctx, const struct caller *caller, const cha
     json_t *command = NULL;
     int rv = make_command(ctx, caller, id, op, &command, &err);
     if (rv != 0) {
+        json_decref(command);
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }

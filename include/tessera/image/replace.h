@@ -5,11 +5,18 @@
 
 #include "tessera/image.h"
 
-/* Lists the active image @id, gives it @name unless that is NULL, and hides its owner's other
- * images of that name, all in one change. Their members become its own. The result is the image.
- * TSR_ECONFLICT: it is not active, or other projects would lose the name. */
+/* Each text may be NULL. */
+struct replace_request {
+    const char *name;       /* the image gets it */
+    const char *visibility; /* without it, the name becomes no more open than it is */
+    const char *from;       /* the id of the version that must still be the listed one */
+};
+/* Lists the active image @id, and hides its owner's other images of its name, all in one change.
+ * It gets their members in place of its own. The result is the image. TSR_ECONFLICT: it is not
+ * active, it would open the name unasked, or other projects would lose the name. TSR_EMEDIA: its
+ * data is no whole disk. */
 void replace_versions(struct image_ctx *ctx, const struct caller *caller, const char *id,
-                      const char *name, image_cb cb, void *arg);
+                      const struct replace_request *request, image_cb cb, void *arg);
 /* Whether an attempt with this outcome met another change, so that a further attempt followed. */
 bool replace_was_raced(int status);
 /* Whether the switch with the recorded @result has missed an image that got the name just before

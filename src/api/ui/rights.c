@@ -62,9 +62,9 @@ static void rights(struct api_req *r)
 {
     struct err err = {0};
     const char *list = api_param(r, "images");
-    json_auto_t *out =
-        json_pack("{s:b,s:o,s:{},s:{}}", "admin", caller_is_admin(&r->caller), "rights",
-                  policy_rights(&r->caller, NULL, false), "images", "members");
+    json_auto_t *out = json_pack("{s:b,s:s,s:o,s:{},s:{}}", "admin", caller_is_admin(&r->caller),
+                                 "project", r->caller.project_id, "rights",
+                                 policy_rights(&r->caller, NULL, false), "images", "members");
     struct meta_view *view = api_view(r);
     if (view == NULL) {
         return;

@@ -119,13 +119,14 @@ static bool well_formed(const json_t *body)
     for (size_t i = 0; i < json_array_size(on); i++) {
         names = names && is_text(json_array_get(on, i));
     }
-    return json_object_size(body) == 2 &&
+    bool follows = json_bool(body, "follow", false) && json_str(body, "image") != NULL;
+    return json_object_size(body) == (follows ? 3 : 2) &&
            (is_text(json_object_get(body, "image")) || is_text(json_object_get(body, "tag"))) &&
            (names || is_text(json_object_get(body, "zone")) || json_bool(body, "all", false));
 }
 
 /* Only those who may download an image may spread it. */
-static int check_image(struct api_req *r, const char *id, struct err *err)
+static int check_image(struct api_req *r, const char *id, json_t *order, struct err *err)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *record = NULL;
@@ -142,6 +143,10 @@ static int check_image(struct api_req *r, const char *id, struct err *err)
         return err_set(err, TSR_ECONFLICT, "Only active images can be warmed, and this one is %s.",
                        status);
     }
+    if (json_object_del(order, "follow") == 0) { /* hosts of 2.0.0 go on reading `image` */
+        (void)json_set_str(order, "name", json_str(record, "name"));
+        (void)json_set_str(order, "owner", json_str(record, "owner"));
+    }
     return 0;
 }
 
@@ -155,12 +160,13 @@ static void order_create(struct api_req *r)
                    "on (a list of names), zone, or all (true).");
         return;
     }
-    int rv = image != NULL ? check_image(r, image, &err) : 0;
+    json_t *order = json_deep_copy(r->body);
+    int rv = image != NULL ? check_image(r, image, order, &err) : 0;
     if (rv != 0) {
+        json_decref(order);
         api_error(r, rv, &err);
         return;
     }
-    json_t *order = json_deep_copy(r->body);
     if (image == NULL && r->caller.project_id[0] != '\0') {
         json_set_str(order, "owner", r->caller.project_id);
     }

@@ -6,8 +6,11 @@
 
 static void replace_run(struct api_req *r)
 {
+    const struct replace_request request = {.name = api_param(r, "name"),
+                                            .visibility = api_param(r, "visibility"),
+                                            .from = api_param(r, "from")};
     api_hold(r);
-    replace_versions(r->o->image, &r->caller, r->args[0], api_param(r, "name"), image_shown_cb, r);
+    replace_versions(r->o->image, &r->caller, r->args[0], &request, image_shown_cb, r);
 }
 
 static void replace(struct api_req *r)
@@ -34,7 +37,7 @@ static void check(struct api_req *r)
         api_error(r, rv, &err);
         return;
     }
-    api_json(r, 200, json_pack("{s:o}", "replaces", ids));
+    api_json(r, 200, json_pack("{s:o,s:b}", "replaces", ids, "history", true));
 }
 
 const struct api_route api_replace_routes[] = {

@@ -78,12 +78,38 @@ static int add_tagged(struct meta_view *view, const char *tag, const char *owner
     return rv;
 }
 
+/* Adds the newest listed image of that @name and @owner, which may be NULL. */
+static int add_named(struct meta_view *view, const char *name, const char *owner, json_t *images)
+{
+    const struct meta_filter filters[] = {
+        {.field = "name", .compare = CMP_EQ, .values = &name, .value_count = 1},
+        {.field = "owner", .compare = CMP_EQ, .values = &owner, .value_count = 1},
+    };
+    const struct meta_image_query query = {.admin = true,
+                                           .visibility = "all",
+                                           .filters = filters,
+                                           .filter_count = owner != NULL ? 2 : 1,
+                                           .limit = TAGGED_MAX};
+    json_auto_t *found = NULL;
+    bool more = false;
+    int rv = meta_image_list(view, &query, &found, &more);
+    size_t i = 0;
+    while (owner == NULL && json_str(json_array_get(found, i), "owner") != NULL) {
+        i++;
+    }
+    add_image(images, json_array_get(found, i));
+    return rv;
+}
+
 static int add_images(struct meta_view *view, const json_t *order, json_t *images, bool *truncated)
 {
     const char *tag = json_str(order, "tag"), *owner = json_str(order, "owner");
     if (tag != NULL) {
         int rv = add_tagged(view, tag, NULL, images, truncated);
         return rv == 0 && owner != NULL ? add_tagged(view, tag, owner, images, truncated) : rv;
+    }
+    if (json_str(order, "name") != NULL) {
+        return add_named(view, json_str(order, "name"), owner, images);
     }
     json_auto_t *record = NULL;
     int rv = meta_image_get(view, json_str_or(order, "image", ""), &record);
@@ -283,7 +309,9 @@ static void order_id(const json_t *order, char out[2 * ORDER_ID_BYTES + 1])
 {
     uint8_t digest[DIGEST_MAX];
     size_t size = 0;
-    char_auto_t *text = tsr_need(json_text(order, &size));
+    json_auto_t *lasting = tsr_need(json_deep_copy(order));
+    (void)json_object_del(lasting, json_str(order, "name") != NULL ? "image" : "");
+    char_auto_t *text = tsr_need(json_text(lasting, &size));
     digest_of(DIGEST_SHA256, text, size, digest);
     hex_encode(digest, ORDER_ID_BYTES, out);
 }

@@ -78,7 +78,7 @@ static int finish(struct answer *a)
 static int replace_as(const struct caller *caller, struct version v, const char *name)
 {
     struct answer a = {0};
-    replace_versions(&w.ctx, caller, v.id, name, answer_cb, &a);
+    replace_versions(&w.ctx, caller, v.id, &(struct replace_request){.name = name}, answer_cb, &a);
     return finish(&a);
 }
 
@@ -252,8 +252,8 @@ static void one_version_stays_listed_when_rivals_race(void **state)
             versions[i] = active(name, "p1", "shared", drawn[i] % 3 != 0);
         }
         for (size_t i = 0; i < VERSIONS; i++) {
-            replace_versions(&w.ctx, &w.owner, versions[drawn[VERSIONS + i] % VERSIONS].id, NULL,
-                             answer_cb, &answers[i]);
+            replace_versions(&w.ctx, &w.owner, versions[drawn[VERSIONS + i] % VERSIONS].id,
+                             &(struct replace_request){0}, answer_cb, &answers[i]);
         }
         for (size_t i = 0; i < VERSIONS; i++) {
             check_ok(finish(&answers[i]));

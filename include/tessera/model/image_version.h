@@ -1,0 +1,34 @@
+/* What hosts and commands agree on about the versions of a name. Pure.
+ *
+ * The history lies in three properties of each version. Nova, Cinder, Terraform and `image copy`
+ * leave the prefix os_glance alone. Unlike other such properties, these may be written by whoever
+ * may change the image, so that mirrors carry them. No right depends on them.
+ */
+#ifndef TESSERA_MODEL_IMAGE_VERSION_H
+#define TESSERA_MODEL_IMAGE_VERSION_H
+
+#include <stdbool.h>
+
+#include "tessera/base/json.h"
+
+#define VERSION_PREFIX "os_glance_version_"
+#define VERSION_PUBLISHED VERSION_PREFIX "published" /* a time */
+#define VERSION_BUILD VERSION_PREFIX "build"         /* the name that it had before */
+#define VERSION_STATE VERSION_PREFIX "state"         /* missing, or one of these marks: */
+#define VERSION_EARLIER "earlier"                    /* a later version has replaced it */
+#define VERSION_WITHDRAWN "withdrawn" /* a switch has gone back from it, or past it */
+#define VERSION_RESTORED "restored"   /* a switch has gone back to it */
+
+/* @properties is an image as the API shows it, or the `props` of a record. */
+
+/* In microseconds. 0: it has no history. */
+int64_t image_version_published(const json_t *properties);
+bool image_version_is(const json_t *properties, const char *state);
+void image_version_forget(json_t *properties);
+
+/* Whether the property tells Nova what machine to build. */
+bool image_version_is_boot_setting(const char *key);
+/* Rises from private to public. */
+int image_version_openness(const char *visibility);
+
+#endif

@@ -1,0 +1,41 @@
+#include "tessera/model/image_version.h"
+
+#include <string.h>
+
+#include "tessera/base/assert.h"
+#include "tessera/base/str.h"
+
+int64_t image_version_published(const json_t *properties)
+{
+    int64_t us = 0;
+    return time_parse(json_str_or(properties, VERSION_PUBLISHED, ""), &us) == 0 ? us : 0;
+}
+
+bool image_version_is(const json_t *properties, const char *state)
+{
+    return strcmp(json_str_or(properties, VERSION_STATE, ""), state) == 0;
+}
+
+void image_version_forget(json_t *properties)
+{
+    (void)json_object_del(properties, VERSION_PUBLISHED);
+    (void)json_object_del(properties, VERSION_BUILD);
+    (void)json_object_del(properties, VERSION_STATE);
+}
+
+bool image_version_is_boot_setting(const char *key)
+{
+    return str_starts(key, "hw_") || strcmp(key, "os_type") == 0 ||
+           strcmp(key, "os_secure_boot") == 0 || strcmp(key, "architecture") == 0;
+}
+
+int image_version_openness(const char *visibility)
+{
+    static const char *const wider[] = {"shared", "community", "public"};
+    for (size_t i = 0; i < array_len(wider) && visibility != NULL; i++) {
+        if (strcmp(visibility, wider[i]) == 0) {
+            return (int)i + 1;
+        }
+    }
+    return 0;
+}

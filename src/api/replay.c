@@ -13,6 +13,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
+#include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/identity/repeat.h"
 #include "tessera/image/replace.h"
@@ -31,6 +32,28 @@ static bool is_replace(const struct api_req *r)
     return strcmp(r->route->pattern, "/v1/images/{}/replace") == 0;
 }
 
+/* That route has parameters in place of a body. A name alone is hashed as hosts of 2.0.0 do it,
+ * because a repeated request may reach one of them. */
+static void hash_replacement(struct api_req *r, uint8_t hash[DIGEST_MAX])
+{
+    static const char *const more[] = {"visibility", "from"};
+    const char *name = api_param(r, "name");
+    struct digest *d = tsr_need(digest_new(DIGEST_SHA256));
+    if (name != NULL) {
+        digest_update(d, name, strlen(name));
+    }
+    for (size_t i = 0; i < array_len(more); i++) {
+        const char *value = api_param(r, more[i]);
+        if (value != NULL) {
+            digest_update(d, "", 1);
+            digest_update(d, more[i], strlen(more[i]));
+            digest_update(d, value, strlen(value));
+        }
+    }
+    digest_final(d, hash);
+    digest_free(d);
+}
+
 /* Equal bodies have the same fingerprint, whatever their blanks and the order of their keys. */
 static bool fingerprint(struct api_req *r)
 {
@@ -40,18 +63,8 @@ static bool fingerprint(struct api_req *r)
     if (r->body != NULL && text == NULL) {
         return false;
     }
-    const char *name = is_replace(r) ? api_param(r, "name") : NULL;
-    const char *visibility = is_replace(r) ? api_param(r, "visibility") : NULL;
-    const char *from = is_replace(r) ? api_param(r, "from") : NULL;
-    if (visibility != NULL || from != NULL) {
-        buf_auto_t all = {0};
-        if (buf_printf(&all, "%s\n%s\n%s", visibility != NULL ? visibility : "",
-                       from != NULL ? from : "", name != NULL ? name : "") != 0) {
-            return false;
-        }
-        digest_of(DIGEST_SHA256, all.data, strlen(all.data), hash);
-    } else if (name != NULL) { /* that route has it in place of a body */
-        digest_of(DIGEST_SHA256, name, strlen(name), hash);
+    if (is_replace(r)) {
+        hash_replacement(r, hash);
     } else if ((r->route->flags & API_IDENTITY) != 0) { /* the body may contain a password */
         identity_mac(r->o->identity, text != NULL ? text : "", size, hash);
     } else {
@@ -104,9 +117,10 @@ static bool is_metadef(const struct api_req *r)
 static bool others_first(const struct api_req *r, int code)
 {
     bool identity = (r->route->flags & API_IDENTITY) != 0;
+    bool undeletes = strcmp(r->route->pattern, "/v1/deleted-images/{}/undelete") == 0;
     return code == TSR_EVERSION || (is_metadef(r) && code == TSR_EEXIST) ||
            ((is_metadef(r) || identity) && code == TSR_ENOENT) ||
-           (is_replace(r) && replace_was_raced(code));
+           ((is_replace(r) || undeletes) && replace_was_raced(code));
 }
 
 /* Whether the caller could have made such a change at all. Outcomes of the first release do not

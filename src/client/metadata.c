@@ -42,7 +42,7 @@ json_t *metadata_settable(const json_t *record)
     json_object_foreach_safe(out, next, key, value)
     {
         if (json_is_null(value) || is_of_export(key, value) ||
-            (str_starts(key, "os_glance_") && !str_starts(key, VERSION_PREFIX))) {
+            (str_starts(key, "os_glance_") && !image_version_is_history(key))) {
             (void)json_object_del(out, key);
         }
     }

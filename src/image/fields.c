@@ -16,9 +16,6 @@ static const struct image_field special[] = {
     {"location", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
     {"deleted", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
     {"deleted_at", .class = FIELD_RESERVED, .kind = VALUE_CUSTOM},
-    {VERSION_PUBLISHED, .class = FIELD_CUSTOM, .kind = VALUE_CUSTOM},
-    {VERSION_BUILD, .class = FIELD_CUSTOM, .kind = VALUE_CUSTOM},
-    {VERSION_STATE, .class = FIELD_CUSTOM, .kind = VALUE_CUSTOM},
     {"kernel_id", .class = FIELD_CUSTOM, .kind = VALUE_UUID_NULL},
     {"ramdisk_id", .class = FIELD_CUSTOM, .kind = VALUE_UUID_NULL},
     {"cinder_encryption_key_deletion_policy", .class = FIELD_CUSTOM, .kind = VALUE_WORD,
@@ -41,7 +38,15 @@ enum field_class field_class(const char *name)
     if (f != NULL) {
         return f->class;
     }
-    return str_starts(name, "os_glance") ? FIELD_RESERVED : FIELD_CUSTOM;
+    bool reserved = str_starts(name, "os_glance") && !image_version_is_history(name);
+    return reserved ? FIELD_RESERVED : FIELD_CUSTOM;
+}
+
+bool field_allowed(const struct caller *caller, enum property_act act, const char *name,
+                   const json_t *image)
+{
+    return str_starts(name, "os_glance") ||
+           property_allowed(caller->properties, act, name, caller, image);
 }
 
 const char *field_short(const char *text, char out[IMAGE_SHORT])

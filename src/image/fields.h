@@ -3,6 +3,7 @@
 #ifndef IMAGE_FIELDS_H
 #define IMAGE_FIELDS_H
 
+#include "tessera/identity/rules.h"
 #include "tessera/image.h"
 #include "tessera/model/image_fields.h"
 
@@ -12,6 +13,10 @@ enum {
 };
 
 enum field_class field_class(const char *name);
+/* Whether the protection of properties lets @caller do @act. It does not apply to the service's own
+ * properties, of which clients can write only the history. */
+bool field_allowed(const struct caller *caller, enum property_act act, const char *name,
+                   const json_t *image);
 /* Checks type, range, length and allowed words of @value for the field or custom property @name.
  * TSR_EINVAL. */
 int field_check(const char *name, const json_t *value, struct err *err);

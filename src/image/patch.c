@@ -6,6 +6,7 @@
 
 #include "image/create.h"
 #include "image/fields.h"
+#include "image/history.h"
 #include "image/location.h"
 #include "tessera/image/disk_formats.h"
 #include "tessera/model/image_status.h"
@@ -172,7 +173,7 @@ static int change_custom(struct patch *p, const char *verb, const char *name, co
                             : exists           ? PROPERTY_UPDATE
                                                : PROPERTY_CREATE;
     if (exists && !is(verb, "add")) { /* a property that the caller may not see does not exist */
-        exists = property_allowed(p->caller->properties, PROPERTY_READ, name, p->caller, p->record);
+        exists = field_allowed(p->caller, PROPERTY_READ, name, p->record);
     }
     if (is(verb, "add") && exists && p->v2_0) {
         return err_set(p->err, TSR_ECONFLICT, "Property %s already present.",
@@ -182,7 +183,7 @@ static int change_custom(struct patch *p, const char *verb, const char *name, co
         return err_set(p->err, TSR_ECONFLICT, "Property %s does not exist.",
                        field_short(name, shown));
     }
-    if (!property_allowed(p->caller->properties, act, name, p->caller, p->record)) {
+    if (!field_allowed(p->caller, act, name, p->record)) {
         return err_set(p->err, TSR_EFORBIDDEN, "Property '%s' is protected.",
                        field_short(name, shown));
     }
@@ -198,8 +199,7 @@ static int move_custom(struct patch *p, const char *from, const char *name)
 {
     char shown[IMAGE_SHORT];
     json_auto_t *value = json_incref(json_object_get(p->props, from));
-    if (value == NULL ||
-        !property_allowed(p->caller->properties, PROPERTY_READ, from, p->caller, p->record)) {
+    if (value == NULL || !field_allowed(p->caller, PROPERTY_READ, from, p->record)) {
         return err_set(p->err, TSR_EINVAL, "There is no property %s that could be moved.",
                        field_short(from, shown));
     }
@@ -339,6 +339,18 @@ static int check_limits(const struct patch *p)
     return 0;
 }
 
+/* The history belongs to the former name, and would make the image an earlier version of its new
+ * one. Mirrors and merges repeat a switch of another site, and bring its time along. */
+static void forget_former_name(struct patch *p)
+{
+    int64_t published = image_version_published(p->props);
+    bool renames = !is(json_str_or(p->record, "name", ""), json_str_or(p->fields, "name", ""));
+    bool brings_time = published != 0 && published != history_time(p->record);
+    if (renames && !brings_time && !history_is_mirrored(p->caller)) {
+        image_version_forget(p->props);
+    }
+}
+
 /* --- the difference ------------------------------------------------------------------------- */
 
 static int diff_fields(const json_t *before, json_t *after, json_t *set)
@@ -410,6 +422,7 @@ static int run_all(struct patch *p, const json_t *operations, json_t **command_o
     if (rv != 0) {
         return rv;
     }
+    forget_former_name(p);
     rv = check_limits(p);
     if (rv != 0) {
         return rv;

@@ -1,32 +1,25 @@
-/* What follows for the other versions, and for the new one, when a name changes hands. All images
- * are records, and the commands are parts of one batch. */
+/* The rules by which a name changes hands (docs/versions.md). They turn what a view shows into the
+ * commands of one batch. All images are records. */
 #ifndef IMAGE_SUCCESSION_H
 #define IMAGE_SUCCESSION_H
 
 #include "tessera/image.h"
 
-/* The visibility of @image, or that of the most open of the @listed versions if that is less. */
-const char *succession_visibility(const json_t *image, const json_t *listed);
-/* Adds commands that remove the members of @image that no shared one of @listed has. */
-int succession_drop_members(struct meta_view *view, const json_t *image, const json_t *listed,
-                            json_t *commands);
+struct succession {
+    const struct image_ctx *ctx;
+    const struct caller *caller;
+    const json_t *winner;          /* an active image that the caller may change */
+    const char *name;              /* that it is to have */
+    const char *visibility, *from; /* as in struct replace_request */
+    bool has_switched;             /* this only looks for a rival that the switch has missed */
+};
 
-/* TSR_EMEDIA: the data of @image is no whole disk, and that of @old is not of the same sort. */
-int succession_check_data(const json_t *image, const json_t *old, struct err *err);
-/* TSR_ECONFLICT: @image is open to more projects than the @listed versions. */
-int succession_check_audience(const json_t *image, const json_t *listed, struct err *err);
-
-/* When it was published, or 0. */
-int64_t succession_time(const json_t *image);
-bool succession_is(const json_t *image, const char *mark);
-/* The latest such time among those @images that have the @mark (NULL: among all), or 0. */
-int64_t succession_latest(const json_t *images, const char *mark);
-/* Adds a part of the history to the image.update @command. @value NULL: removes it. */
-void succession_note(json_t *command, const char *key, const char *value);
-void succession_note_time(json_t *command, int64_t us);
-
-/* If @deleted is a version of a name that has a listed one, this adds the commands that follow its
- * undeletion: it comes back hidden, and with no reader that the name has lost meanwhile. */
+/* Appends the commands of the switch, or none if nothing is left to do. The last one answers with
+ * the winner's record. It fails as replace_versions does. */
+int succession_of_switch(struct meta_view *view, const struct succession *wish, json_t *commands,
+                         struct err *err);
+/* Appends the commands that follow the undeletion of @deleted. If its name has a history and a
+ * listed version, it comes back hidden, and with no reader that the listed version lacks. */
 int succession_of_undeleted(struct meta_view *view, const json_t *deleted, json_t *commands);
 
 #endif

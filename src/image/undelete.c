@@ -1,12 +1,15 @@
 #include "tessera/image/undelete.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "image/change.h"
 #include "image/succession.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/image/replace.h"
 #include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 #include "tessera/meta/usage.h"
@@ -105,51 +108,94 @@ int undelete_list(const struct image_ctx *ctx, struct meta_view *view, const str
 
 /* --- changes -------------------------------------------------------------------------------- */
 
-static int make_command(struct image_ctx *ctx, const struct caller *caller, const char *id,
-                        const char *op, json_t **out, struct err *err)
+static json_t *command_for(const char *op, const json_t *image)
 {
-    meta_view_auto_t *view = NULL;
-    json_auto_t *image = NULL;
-    int rv = meta_view_open(ctx->meta, &view);
-    if (rv != 0) {
-        return rv;
-    }
-    rv = undelete_find(view, caller, id, ACT_DELETE, &image, err);
-    if (rv != 0) {
-        return rv;
-    }
-    *out = json_pack("{s:s,s:s,s:I}", "op", op, "id", id, "deleted_at",
-                     (json_int_t)json_int(json_obj(image, "deleted"), "at", 0));
-    json_auto_t *more = json_array();
-    rv = strcmp(op, "image.undelete") == 0 ? succession_of_undeleted(view, image, more) : 0;
-    for (size_t i = 0; i < json_array_size(more); i++) {
-        *out = change_batch(*out, SIZE_MAX, json_incref(json_array_get(more, i)));
-    }
-    return rv;
+    return tsr_need(json_pack("{s:s,s:s,s:I}", "op", op, "id", json_str(image, "id"), "deleted_at",
+                              (json_int_t)json_int(json_obj(image, "deleted"), "at", 0)));
 }
 
-static void submit(struct image_ctx *ctx, const struct caller *caller, const char *id,
-                   const char *op, enum change_result result, image_cb cb, void *arg)
+struct undeletion {
+    struct image_ctx *ctx;
+    struct caller caller;
+    char id[UUID_TEXT + 1];
+    unsigned attempts;
+    image_cb cb;
+    void *arg;
+};
+
+static int plan_undeletion(const struct undeletion *u, json_t **command_out, struct err *err)
 {
-    struct err err = {0};
-    json_t *command = NULL;
-    int rv = make_command(ctx, caller, id, op, &command, &err);
-    if (rv != 0) {
-        json_decref(command);
-        change_answer(ctx, rv, NULL, &err, cb, arg);
+    meta_view_auto_t *view = NULL;
+    json_auto_t *image = NULL, *commands = tsr_need(json_array());
+    int rv = meta_view_open(u->ctx->meta, &view);
+    if (rv != 0 || (rv = undelete_find(view, &u->caller, u->id, ACT_DELETE, &image, err)) != 0 ||
+        (rv = succession_of_undeleted(view, image, commands)) != 0) {
+        return rv;
+    }
+    *command_out = command_for("image.undelete", image);
+    for (size_t i = 0; i < json_array_size(commands); i++) {
+        *command_out =
+            change_batch(*command_out, SIZE_MAX, json_incref(json_array_get(commands, i)));
+    }
+    return 0;
+}
+
+static void attempt(struct undeletion *u);
+
+static void attempted(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct undeletion *u = arg;
+    if (replace_was_raced(status) && u->attempts < IMAGE_ATTEMPTS) {
+        attempt(u);
         return;
     }
-    change_submit_keyed(ctx, caller, command, result, cb, arg);
+    u->cb(u->arg, status, result, err);
+    free(u);
+}
+
+static void attempt(struct undeletion *u)
+{
+    struct err err = {0};
+    uint8_t id[COMMAND_ID_SIZE];
+    json_t *command = NULL;
+    int rv = plan_undeletion(u, &command, &err);
+    if (rv != 0) {
+        change_answer(u->ctx, rv, NULL, &err, u->cb, u->arg);
+        free(u);
+        return;
+    }
+    bool keyed = change_key(&u->caller, u->attempts++, command, id);
+    change_submit(u->ctx, command, keyed ? id : NULL, RESULT_IMAGE, attempted, u);
 }
 
 void undelete_image(struct image_ctx *ctx, const struct caller *caller, const char *id, image_cb cb,
                     void *arg)
 {
-    submit(ctx, caller, id, "image.undelete", RESULT_IMAGE, cb, arg);
+    struct undeletion *u = tsr_need(calloc(1, sizeof(*u)));
+    *u = (struct undeletion){.ctx = ctx, .caller = *caller, .cb = cb, .arg = arg};
+    if (!str_copy(u->id, sizeof(u->id), id)) {
+        u->id[0] = '\0'; /* longer than any id: not found */
+    }
+    attempt(u);
+}
+
+static int find_to_purge(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                         json_t **image_out, struct err *err)
+{
+    meta_view_auto_t *view = NULL;
+    int rv = meta_view_open(ctx->meta, &view);
+    return rv == 0 ? undelete_find(view, caller, id, ACT_DELETE, image_out, err) : rv;
 }
 
 void undelete_purge(struct image_ctx *ctx, const struct caller *caller, const char *id, image_cb cb,
                     void *arg)
 {
-    submit(ctx, caller, id, "image.purge", RESULT_NONE, cb, arg);
+    struct err err = {0};
+    json_auto_t *image = NULL;
+    int rv = find_to_purge(ctx, caller, id, &image, &err);
+    if (rv != 0) {
+        change_answer(ctx, rv, NULL, &err, cb, arg);
+        return;
+    }
+    change_submit_keyed(ctx, caller, command_for("image.purge", image), RESULT_NONE, cb, arg);
 }

@@ -5,10 +5,14 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 
+/* Anybody who may change an image can write its time. A switch must be able to write a later one,
+ * so a time in or after the year 9000 counts as none. */
 int64_t image_version_published(const json_t *properties)
 {
+    static const int64_t limit_us = INT64_C(221845392000) * 1000 * 1000;
     int64_t us = 0;
-    return time_parse(json_str_or(properties, VERSION_PUBLISHED, ""), &us) == 0 ? us : 0;
+    int rv = time_parse(json_str_or(properties, VERSION_PUBLISHED, ""), &us);
+    return rv == 0 && us > 0 && us < limit_us ? us : 0;
 }
 
 bool image_version_is(const json_t *properties, const char *state)
@@ -21,6 +25,12 @@ void image_version_forget(json_t *properties)
     (void)json_object_del(properties, VERSION_PUBLISHED);
     (void)json_object_del(properties, VERSION_BUILD);
     (void)json_object_del(properties, VERSION_STATE);
+}
+
+bool image_version_is_history(const char *key)
+{
+    return strcmp(key, VERSION_PUBLISHED) == 0 || strcmp(key, VERSION_BUILD) == 0 ||
+           strcmp(key, VERSION_STATE) == 0;
 }
 
 bool image_version_is_boot_setting(const char *key)

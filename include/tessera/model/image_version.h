@@ -25,6 +25,8 @@
 int64_t image_version_published(const json_t *properties);
 bool image_version_is(const json_t *properties, const char *state);
 void image_version_forget(json_t *properties);
+/* Whether @key is one of the three properties. */
+bool image_version_is_history(const char *key);
 
 /* Whether the property tells Nova what machine to build. */
 bool image_version_is_boot_setting(const char *key);

@@ -1,101 +1,10 @@
 /* A name moves to another version of an image in one change. Requests that begin in the same turn
  * of the loop all read the same records, as those of several hosts do. */
-#include "world.h"
+#include "versions.h"
 
 #include "image/webhook/notice.h"
-#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
-#include "tessera/image/replace.h"
 #include "tessera/meta/directory.h"
-
-static struct world w;
-static unsigned made;
-
-struct version {
-    char id[40];
-};
-
-static int begin(void **state)
-{
-    (void)state;
-    world_open(&w);
-    w.limits.member_quota = 10;
-    return 0;
-}
-
-static int end(void **state)
-{
-    (void)state;
-    world_close(&w);
-    return 0;
-}
-
-/* Takes @command. */
-static void apply(json_t *command)
-{
-    char_auto_t *text = json_text(command, NULL);
-    world_submit(&w, text);
-    json_decref(command);
-}
-
-static struct version queued(const char *name, const char *owner, const char *visibility,
-                             bool hidden)
-{
-    struct version v;
-    (void)snprintf(v.id, sizeof(v.id), "00000000-0000-4000-8000-%012u", ++made);
-    apply(json_pack("{s:s, s:{s:s, s:s, s:s?, s:s, s:b, s:s, s:s}}", "op", "image.create", "image",
-                    "id", v.id, "name", name, "owner", owner, "visibility", visibility, "os_hidden",
-                    hidden, "disk_format", "raw", "container_format", "bare"));
-    return v;
-}
-
-static struct version active(const char *name, const char *owner, const char *visibility,
-                             bool hidden)
-{
-    struct version v = queued(name, owner, visibility, hidden);
-    apply(json_pack("{s:s, s:s, s:s, s:i}", "op", "image.saving", "id", v.id, "session", "s",
-                    "host", 1));
-    apply(json_pack("{s:s, s:s, s:s, s:i, s:[i], s:[i], s:o}", "op", "image.activate", "id", v.id,
-                    "session", "s", "size", 1, "replicas", 1, "placement", 1, "manifest",
-                    json_sprintf("%064u", made)));
-    return v;
-}
-
-static void share(struct version v, const char *project, const char *status)
-{
-    apply(json_pack("{s:s, s:s, s:s}", "op", "member.add", "id", v.id, "member", project));
-    apply(json_pack("{s:s, s:s, s:s, s:s}", "op", "member.status", "id", v.id, "member", project,
-                    "status", status));
-}
-
-static int finish(struct answer *a)
-{
-    virtual_until(&w.c.v, &a->done);
-    json_decref(a->result);
-    return a->status;
-}
-
-static int replace_as(const struct caller *caller, struct version v, const char *name)
-{
-    struct answer a = {0};
-    replace_versions(&w.ctx, caller, v.id, &(struct replace_request){.name = name}, answer_cb, &a);
-    return finish(&a);
-}
-
-static bool is_listed(struct version v)
-{
-    json_auto_t *record = world_record(&w, v.id);
-    return !json_bool(record, "os_hidden", true);
-}
-
-static void check_member(struct version v, const char *project, const char *want)
-{
-    meta_view_auto_t *view = NULL;
-    json_auto_t *member = NULL;
-    check_ok(meta_view_open(w.meta, &view));
-    (void)meta_member_get(view, v.id, project, &member);
-    check_str(json_str(member, "status"), want);
-}
 
 static int check_plan(const struct caller *caller, struct replace_plan plan, size_t count)
 {
@@ -170,7 +79,9 @@ static void no_project_loses_the_name(void **state)
         int want = allowed ? 0 : TSR_ECONFLICT;
         check_int(check_plan(&w.owner, (struct replace_plan){name, visibility, NULL}, allowed),
                   want);
-        check_int(replace_as(&w.owner, active(name, "p1", visibility, true), NULL), want);
+        check_int(switch_to(active(name, "p1", visibility, true),
+                            (struct replace_request){.visibility = visibility}),
+                  want);
         check(is_listed(old) != allowed);
     }
 }
@@ -199,6 +110,7 @@ static void members_keep_the_name_and_their_answers(void **state)
     check_member(next, "p", "pending");
     check_member(next, "r", "rejected");
     check_member(old, "tester", NULL);
+    check_member(next, "tester", NULL);
 
     struct caller member = world_caller("r", ROLE_MEMBER | ROLE_READER);
     json_auto_t *body = json_pack("{s:s}", "status", "accepted");
@@ -319,8 +231,6 @@ static void the_webhook_hears_of_each_version_and_member(void **state)
     check_str(json_str(json_array_get(notices, 2), "type"), "image.member.create");
     check_str(json_str(json_obj(json_array_get(notices, 2), "payload"), "status"), "accepted");
 }
-
-#define with(f) cmocka_unit_test_setup_teardown(f, begin, end)
 
 TEST_MAIN(with(one_change_hides_only_the_owners_namesakes),
           with(only_the_owners_active_image_with_a_name_can_replace),

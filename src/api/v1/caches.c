@@ -119,10 +119,23 @@ static bool well_formed(const json_t *body)
     for (size_t i = 0; i < json_array_size(on); i++) {
         names = names && is_text(json_array_get(on, i));
     }
-    bool follows = json_bool(body, "follow", false) && json_str(body, "image") != NULL;
-    return json_object_size(body) == (follows ? 3 : 2) &&
+    bool has_follow =
+        json_is_boolean(json_object_get(body, "follow")) && json_str(body, "image") != NULL;
+    return json_object_size(body) == (has_follow ? 3 : 2) &&
            (is_text(json_object_get(body, "image")) || is_text(json_object_get(body, "tag"))) &&
            (names || is_text(json_object_get(body, "zone")) || json_bool(body, "all", false));
+}
+
+/* Makes @order follow the name of @record. It keeps `image`, which hosts of 2.0.0 go on reading. */
+static int follow_name(const json_t *record, json_t *order, struct err *err)
+{
+    if (json_bool(record, "os_hidden", false) || json_str_or(record, "name", "")[0] == '\0') {
+        return err_set(err, TSR_ECONFLICT,
+                       "An order can follow only an image that is listed and has a name.");
+    }
+    (void)json_set_str(order, "name", json_str(record, "name"));
+    (void)json_set_str(order, "owner", json_str(record, "owner"));
+    return 0;
 }
 
 /* Only those who may download an image may spread it. */
@@ -143,11 +156,7 @@ static int check_image(struct api_req *r, const char *id, json_t *order, struct 
         return err_set(err, TSR_ECONFLICT, "Only active images can be warmed, and this one is %s.",
                        status);
     }
-    if (json_object_del(order, "follow") == 0) { /* hosts of 2.0.0 go on reading `image` */
-        (void)json_set_str(order, "name", json_str(record, "name"));
-        (void)json_set_str(order, "owner", json_str(record, "owner"));
-    }
-    return 0;
+    return json_bool(r->body, "follow", false) ? follow_name(record, order, err) : 0;
 }
 
 static void order_create(struct api_req *r)
@@ -157,10 +166,11 @@ static void order_create(struct api_req *r)
     if (!well_formed(r->body)) {
         api_errorf(r, TSR_EINVAL,
                    "The request body must be an object with either image or tag, and with one of "
-                   "on (a list of names), zone, or all (true).");
+                   "on (a list of names), zone, or all (true). An image may come with follow.");
         return;
     }
     json_t *order = json_deep_copy(r->body);
+    (void)json_object_del(order, "follow");
     int rv = image != NULL ? check_image(r, image, order, &err) : 0;
     if (rv != 0) {
         json_decref(order);

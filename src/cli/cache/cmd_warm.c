@@ -3,6 +3,7 @@
 
 #include "cli/cache/commands.h"
 #include "cli/change.h"
+#include "cli/image/lookup.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
@@ -128,13 +129,45 @@ static int report(const struct cli *cli, const json_t *order, bool waited)
     return waited && (failed || truncated || lacking != NULL) ? CLI_FAILED : CLI_OK;
 }
 
+/* A host of 2.0.0 refuses an order that follows a name, and does not say that it keeps a history.
+ * Any other answer leaves the decision to the order itself. */
+static bool host_is_too_old(struct cli *cli)
+{
+    json_auto_t *answer = NULL;
+    int status = connection_try(&cli->conn, "GET", "/v1/image-replacement?name=-", NULL, &answer);
+    return status == 200 && !json_bool(answer, "history", false);
+}
+
+/* A name means its listed version, now and later. An id, and a hidden image, mean that image. */
+static int add_image(struct cli *cli, json_t *request)
+{
+    const char *word = cli->argv[0];
+    json_auto_t *image = NULL;
+    int rv = lookup_record(cli, LOOKUP_TO_READ, word, &image);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    (void)json_set_str(request, "image", json_str(image, "id"));
+    if (strcmp(word, json_str_or(image, "name", "")) != 0 || json_bool(image, "os_hidden", false)) {
+        return CLI_OK;
+    }
+    if (host_is_too_old(cli)) {
+        (void)fputs("tessera: warning: the host is too old for an order that follows the name, so "
+                    "this one covers only the version that is listed now\n",
+                    stderr);
+    } else {
+        (void)json_set_bool(request, "follow", true);
+    }
+    return CLI_OK;
+}
+
 int cmd_cache_warm(struct cli *cli)
 {
     bool wait = cli_flag(cli, "--wait");
     json_auto_t *request = take_options(cli), *order = NULL;
     int rv = request == NULL ? CLI_USAGE : cli_connect(cli);
-    if (rv == CLI_OK && cli->argc == 1 && (rv = cli_take_image(cli)) == CLI_OK) {
-        (void)json_set_str(request, "image", cli->argv[0]);
+    if (rv == CLI_OK && cli->argc == 1) {
+        rv = add_image(cli, request);
     }
     if (rv != CLI_OK) {
         return rv;

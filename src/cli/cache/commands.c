@@ -19,7 +19,8 @@ const struct cli_command cli_cache_commands[] = {
         .help = "Fetch images into caches before a VM needs them",
         .details = "Name an image or a tag, and choose the caches with one of --on, --zone and "
                    "--all. The order stays in force until you cancel it, and caches evict its "
-                   "images last. The same command again joins the same order.",
+                   "images last. The same command again joins the same order. An order by "
+                   "a name follows its listed version.",
         .options = CLI_OPTIONS(
             CLI_VALUE("--tag", "TAG",
                       "Warm all public images, and your project's, that have or get this tag"),

@@ -1,6 +1,6 @@
-/* Orders to warm caches. An order names images (one, or those with a tag) and caches (by name, by
- * zone, or all), and stays in force until it is deleted. Its id follows from its content, so asking
- * again finds the same order.
+/* Orders to warm caches. An order names images (one, the listed version of a name, or those with a
+ * tag) and caches (by name, by zone, or all), and stays in force until it is deleted. Its id
+ * follows from its content, so asking again finds the same order.
  *
  * Any user can tag an image, and must not be able to fill all hypervisors that way. So a tag covers
  * only public images, and those of the project that gave the order. Each report of a cache names
@@ -12,6 +12,7 @@
 #include "cluster/send.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
+#include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -20,7 +21,7 @@
 #include "tessera/model/image_status.h"
 #include "tessera/meta.h"
 
-enum { ORDERS_MAX = 256, TAGGED_MAX = 1000, ORDER_ID_BYTES = 8 };
+enum { ORDERS_MAX = 256, TAGGED_MAX = 1000, NAMED_PAGE = 50, ORDER_ID_BYTES = 8 };
 
 /* --- what an order covers ------------------------------------------------------------------- */
 
@@ -78,27 +79,38 @@ static int add_tagged(struct meta_view *view, const char *tag, const char *owner
     return rv;
 }
 
-/* Adds the newest listed image of that @name and @owner, which may be NULL. */
+/* Adds the newest listed, active image of that @name and @owner. No filter selects the images
+ * without an owner, so for NULL this passes over the namesakes that have one. */
 static int add_named(struct meta_view *view, const char *name, const char *owner, json_t *images)
 {
+    const char *active = image_status_name(IMAGE_ACTIVE);
     const struct meta_filter filters[] = {
         {.field = "name", .compare = CMP_EQ, .values = &name, .value_count = 1},
+        {.field = "status", .compare = CMP_EQ, .values = &active, .value_count = 1},
         {.field = "owner", .compare = CMP_EQ, .values = &owner, .value_count = 1},
     };
-    const struct meta_image_query query = {.admin = true,
-                                           .visibility = "all",
-                                           .filters = filters,
-                                           .filter_count = owner != NULL ? 2 : 1,
-                                           .limit = TAGGED_MAX};
-    json_auto_t *found = NULL;
-    bool more = false;
-    int rv = meta_image_list(view, &query, &found, &more);
-    size_t i = 0;
-    while (owner == NULL && json_str(json_array_get(found, i), "owner") != NULL) {
-        i++;
+    struct meta_image_query query = {.admin = true,
+                                     .visibility = "all",
+                                     .filters = filters,
+                                     .filter_count = owner != NULL ? 3 : 2,
+                                     .limit = NAMED_PAGE};
+    char marker[UUID_TEXT + 1];
+    for (bool more = true; more; query.marker = marker) {
+        json_auto_t *page = NULL;
+        int rv = meta_image_list(view, &query, &page, &more);
+        if (rv != 0) {
+            return rv;
+        }
+        for (size_t i = 0; i < json_array_size(page); i++) {
+            const json_t *record = json_array_get(page, i);
+            if (owner != NULL || json_str(record, "owner") == NULL) {
+                add_image(images, record);
+                return 0;
+            }
+            (void)str_copy(marker, sizeof(marker), json_str_or(record, "id", ""));
+        }
     }
-    add_image(images, json_array_get(found, i));
-    return rv;
+    return 0;
 }
 
 static int add_images(struct meta_view *view, const json_t *order, json_t *images, bool *truncated)
@@ -193,6 +205,9 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
     }
     json_object_foreach(images, id, image)
     {
+        if (json_str(order, "name") != NULL) {
+            json_set_str(order, "image", id);
+        }
         (void)json_object_del(image, "manifest");
         (void)json_object_del(image, "mapped");
         (void)json_array_append(json_arr(order, "images"), image);
@@ -305,12 +320,15 @@ static int check_order_count(struct cluster *c, struct err *err)
                                         "there are %d orders already: cancel some", ORDERS_MAX);
 }
 
+/* An order by name stays the same one when another version is listed. */
 static void order_id(const json_t *order, char out[2 * ORDER_ID_BYTES + 1])
 {
     uint8_t digest[DIGEST_MAX];
     size_t size = 0;
     json_auto_t *lasting = tsr_need(json_deep_copy(order));
-    (void)json_object_del(lasting, json_str(order, "name") != NULL ? "image" : "");
+    if (json_str(order, "name") != NULL) {
+        (void)json_object_del(lasting, "image");
+    }
     char_auto_t *text = tsr_need(json_text(lasting, &size));
     digest_of(DIGEST_SHA256, text, size, digest);
     hex_encode(digest, ORDER_ID_BYTES, out);

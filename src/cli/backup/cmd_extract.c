@@ -33,7 +33,7 @@ struct extraction {
     bool by_end;       /* no image has that name, so the word is the end of an id */
     struct chunk_id manifest;
     size_t fitting;    /* images of that name in @file that are not deleted */
-    json_t *namesakes; /* id -> {owner, created, deleted, backup}, from its newest backup */
+    json_t *namesakes; /* id -> {owner, created, deleted, hidden, backup}, from its newest backup */
 };
 
 static int complain(const char *path, const struct err *err)
@@ -52,8 +52,9 @@ static void print_namesakes(json_t *namesakes)
     json_object_foreach(namesakes, id, one)
     {
         char_auto_t *owner = print_safe(json_str(one, "owner"));
-        (void)fprintf(stderr, "  %s  created %s, owner %s, %s %s\n", id,
+        (void)fprintf(stderr, "  %s  created %s, owner %s, %s%s %s\n", id,
                       json_str_or(one, "created", "?"), owner,
+                      json_bool(one, "hidden", false) ? "hidden, " : "",
                       json_bool(one, "deleted", false) ? "deleted in" : "in",
                       json_str_or(one, "backup", "?"));
     }
@@ -78,18 +79,21 @@ static int match_image(void *arg, const struct backup_image *image)
         return 0;
     }
     bool deleted = json_obj(record, "deleted") != NULL;
+    bool hidden = json_bool(record, "os_hidden", false);
     if (json_obj(x->namesakes, image->id) == NULL) {
         char created[TIME_TEXT];
         time_format_seconds(json_int(record, "created_at", 0), created);
-        (void)json_object_set_new(x->namesakes, image->id,
-                                  json_pack("{s:s?,s:s,s:b,s:s}", "owner",
-                                            json_str(record, "owner"), "created", created,
-                                            "deleted", deleted, "backup", x->reading));
+        (void)json_object_set_new(
+            x->namesakes, image->id,
+            json_pack("{s:s?,s:s,s:b,s:b,s:s}", "owner", json_str(record, "owner"), "created",
+                      created, "deleted", deleted, "hidden", hidden, "backup", x->reading));
     }
-    /* A name means no image that its owner had deleted by then. */
+    /* A name means no image that its owner had deleted or hidden by then. Nor does it mean one that
+     * a later backup has hidden, because a rollback may have withdrawn it. */
+    hidden = hidden || json_bool(json_obj(x->namesakes, image->id), "hidden", false);
     x->data_seen = x->data_seen || image->has_data;
     bool by_name = !by_id && !x->by_end;
-    if (x->file != NULL || (deleted && by_name)) {
+    if (x->file != NULL || ((deleted || hidden) && by_name)) {
         return 0;
     }
     if (by_name && !image->has_data && !x->takes_empty) {
@@ -168,7 +172,8 @@ static int search_backups(struct extraction *x, const json_t *backups, const cha
                        only != NULL ? only : "");
     }
     if (x->record == NULL && json_object_size(x->namesakes) > 0) {
-        return err_set(err, TSR_ENOENT, "only deleted images have this name%s: use the id",
+        return err_set(err, TSR_ENOENT,
+                       "only deleted or hidden images have this name%s: use the id",
                        x->passed_empty ? " and data" : "");
     }
     if (x->record == NULL) {

@@ -34,6 +34,7 @@ static void note_image(struct contents *c, const json_t *record)
     char created[TIME_TEXT];
     time_format_seconds(json_int(record, "created_at", 0), created);
     json_set_str(image, "created_at", created);
+    json_set_bool(image, "os_hidden", json_bool(record, "os_hidden", false));
     if (json_obj(record, "deleted") != NULL) {
         json_set_str(image, "status", "deleted");
     }
@@ -116,18 +117,33 @@ static json_t *list_with_owners(const struct contents *c)
     return list;
 }
 
-/* A script may take the last column for DATA, so only a terminal gets the times. */
+static bool has_hidden(const json_t *list)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        if (json_bool(json_array_get(list, i), "os_hidden", false)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A script may count the columns, or take the last one for DATA. So only a terminal gets the times,
+ * and a blank in the status. */
 static void print_images(const json_t *list)
 {
     enum { OTHER_COLUMNS = 77 };
-    static const char *const titles[] = {"ID",      "NAME",  "OWNER", "VISIBILITY?\?",
-                                         "STATUS?", "SIZE?", "DATA",  "CREATED"};
+    const char *const titles[] = {
+        "ID",    "NAME", "OWNER",  "VISIBILITY?\?", has_hidden(list) ? "STATUS" : "STATUS?",
+        "SIZE?", "DATA", "CREATED"};
     bool terminal = table_screen_width() > 0;
+    const char *mark = terminal ? ", hidden" : ",hidden";
     size_t length = short_id_length(list, OTHER_COLUMNS);
     struct table *t = table_new(titles, array_len(titles) - (terminal ? 0 : 1));
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *image = json_array_get(list, i);
-        char size[32] = "-";
+        char size[32] = "-", status[48];
+        (void)snprintf(status, sizeof(status), "%.32s%s", json_str_or(image, "status", "-"),
+                       json_bool(image, "os_hidden", false) ? mark : "");
         if (json_int(image, "size", -1) >= 0) {
             format_bytes(json_int(image, "size", 0), size);
         }
@@ -135,7 +151,7 @@ static void print_images(const json_t *list)
                                json_str_or(image, "name", "-"),
                                json_str_or(image, "owner_name", json_str_or(image, "owner", "-")),
                                json_str_or(image, "visibility", "-"),
-                               json_str_or(image, "status", "-"),
+                               status,
                                size,
                                json_str(image, "data"),
                                json_str(image, "created_at")};

@@ -122,7 +122,8 @@ const struct cli_command cli_backup_commands[] = {
         .help = "Get one image out of a backup",
         .details = "This needs no cluster. It takes the image with this id or name from the newest "
                    "backup that has it, and writes the directory OUT for `image import`. A name "
-                   "that several projects have used needs the id instead.",
+                   "that several projects have used needs the id instead, and so does a hidden "
+                   "version.",
         .options =
             CLI_OPTIONS(CLI_VALUE("--backup", "FILE", "Use this backup of the directory"),
                         CLI_FLAG("--salvage", "Write zeros for what cannot be read, list those "

@@ -61,8 +61,9 @@ struct listing {
 /* Returns NULL if the image is neither mirrored nor promoted. */
 static json_t *mark_of(const struct meta_text *record, int64_t now_us)
 {
-    static const char *const members[] = {"deleted",  "id",     "mirror", "name",
-                                          "promoted", "status", NULL};
+    static const char *const members[] = {"deleted",    "id",    "mirror",   "name",
+                                          "os_hidden",  "owner", "promoted", "status",
+                                          "visibility", NULL};
     json_auto_t *image = json_parse_members(record->text, record->size, members);
     const json_t *mirror = json_obj(image, "mirror");
     const char *promoted = json_str(image, "promoted");
@@ -70,8 +71,10 @@ static json_t *mark_of(const struct meta_text *record, int64_t now_us)
         return NULL;
     }
     int64_t gone_ms = (now_us - json_int(mirror, "gone_at", now_us)) / 1000;
-    return json_pack("{s:s?,s:s?,s:s?,s:s?,s:b,s:s?,s:s?,s:b,s:s?,s:I}", "id",
-                     json_str(image, "id"), "name", json_str(image, "name"), "status",
+    return json_pack("{s:s?,s:s?,s:s?,s:s?,s:b,s:s?,s:s?,s:b,s:s?,s:s?,s:b,s:s?,s:I}", "id",
+                     json_str(image, "id"), "name", json_str(image, "name"), "owner",
+                     json_str(image, "owner"), "visibility", json_str(image, "visibility"),
+                     "os_hidden", json_bool(image, "os_hidden", false), "status",
                      json_str(image, "status"), "cluster", json_str_or(mirror, "cluster", promoted),
                      "promoted", mirror == NULL, "generation", json_str(mirror, "generation"),
                      "from", json_str(mirror, "from"), "whole", json_bool(mirror, "whole", false),

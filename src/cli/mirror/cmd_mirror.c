@@ -215,6 +215,7 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
     closing_stop(closing);
     if (rv == 0) {
         settle_versions(mi);
+        mirror_settle_rivals(mi);
     }
     if (rv == 0 && mi->promote && !atomic_load(&mi->m.stopped)) {
         rv = mirror_find_unserved(mi, err);
@@ -449,6 +450,7 @@ int cmd_mirror(struct cli *cli)
     migration_free(&mi.m);
     json_decref(mi.own_history);
     json_decref(mi.promoted);
+    json_decref(mi.rivals);
     free(mi.outcomes);
     return rv;
 }

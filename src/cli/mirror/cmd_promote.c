@@ -41,15 +41,17 @@ static int read_marks(struct cli *cli, void (*add)(void *marks, const json_t *ma
 static const char *state_of(const json_t *mark, char *memory, size_t room)
 {
     const char *gone = json_str(mark, "gone");
-    if (gone == NULL) {
-        return json_bool(mark, "whole", false) ? "copied" : "no data yet";
-    }
-    if (strcmp(gone, "deleted") != 0) {
-        return "deletion pending at the source";
-    }
+    const char *hidden = json_bool(mark, "os_hidden", false) ? ", hidden" : "";
     char age[32];
     format_duration((uint64_t)json_int(mark, "gone_ms", 0) / 1000, age);
-    (void)snprintf(memory, room, "deleted at the source, noted %s ago", age);
+    if (gone == NULL) {
+        (void)snprintf(memory, room, "%s%s",
+                       json_bool(mark, "whole", false) ? "copied" : "no data yet", hidden);
+    } else if (strcmp(gone, "deleted") != 0) {
+        (void)snprintf(memory, room, "deletion pending at the source%s", hidden);
+    } else {
+        (void)snprintf(memory, room, "deleted at the source, noted %s ago%s", age, hidden);
+    }
     return memory;
 }
 
@@ -132,6 +134,23 @@ static json_t *find_marks(const json_t *all, const char *word)
     return found;
 }
 
+/* Whether the marks that the name @word has @found are one owner's versions from one source, of
+ * which at most one is listed. A host of 2.0.0 does not say which are hidden. */
+static bool are_versions(const json_t *found, const char *word)
+{
+    const json_t *first = json_array_get(found, 0);
+    size_t listed = 0;
+    for (size_t n = 0; n < json_array_size(found); n++) {
+        const json_t *mark = json_array_get(found, n);
+        if (!matches(mark, word, MATCH_NAME) || json_object_get(mark, "os_hidden") == NULL ||
+            !step_same_text(mark, first, "owner") || !step_same_text(mark, first, "cluster")) {
+            return false;
+        }
+        listed += !json_bool(mark, "os_hidden", false);
+    }
+    return first != NULL && listed <= 1;
+}
+
 static int refuse_word(const char *word, const json_t *found)
 {
     char_auto_t *shown = print_safe(word);
@@ -155,8 +174,8 @@ static void collect_all(void *arg, const json_t *mark)
     (void)json_array_append(arg, (json_t *)(uintptr_t)mark);
 }
 
-/* A word means a row of `mirror list`, which also has hidden images. This finds all images first,
- * so that a mistyped name promotes none. */
+/* An id means a row of `mirror list`, and a name all its versions, because a rollback needs them.
+ * This finds all images first, so that a mistyped name promotes none. */
 static int read_named(struct cli *cli, json_t *marks)
 {
     json_auto_t *all = tsr_need(json_array());
@@ -167,12 +186,16 @@ static int read_named(struct cli *cli, json_t *marks)
     int first = CLI_OK;
     for (int n = 0; n < cli->argc; n++) {
         json_auto_t *found = find_marks(all, cli->argv[n]);
-        const json_t *mark = json_array_get(found, 0);
-        if (json_array_size(found) != 1) {
+        if (json_array_size(found) != 1 && !are_versions(found, cli->argv[n])) {
             int refused = refuse_word(cli->argv[n], found);
             first = first == CLI_OK ? refused : first;
-        } else if (!has_mark(marks, json_str_or(mark, "id", ""))) {
-            collect(marks, mark);
+            continue;
+        }
+        for (size_t i = 0; i < json_array_size(found); i++) {
+            const json_t *mark = json_array_get(found, i);
+            if (!has_mark(marks, json_str_or(mark, "id", ""))) {
+                collect(marks, mark);
+            }
         }
     }
     if (first != CLI_OK && cli->argc > 1) {

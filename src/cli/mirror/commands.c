@@ -55,7 +55,7 @@ const struct cli_command cli_mirror_commands[] = {
         .group = CLI_GROUP_BACKUP,
         .help = "Make mirrored images this cluster's own",
         .details = "They can then be changed here, and follow the source no more. The source need "
-                   "not answer.",
+                   "not answer. A name promotes all its versions.",
         .options = CLI_OPTIONS(
             CLI_FLAG("--all",
                      "Promote all mirrored images, or on the way back all that it has brought"),

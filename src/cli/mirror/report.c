@@ -84,9 +84,9 @@ static void print_plan(const json_t *plan)
 /* Whether the next run will not say it again. */
 static bool is_said_once(const json_t *remark)
 {
-    static const char *const codes[] = {"reactivated",    "reverted", "deleted_at_source",
-                                        "fetched_again",  "widened",  "conflict",
-                                        "members_dropped"};
+    static const char *const codes[] = {"reactivated",     "reverted",  "deleted_at_source",
+                                        "fetched_again",   "widened",   "conflict",
+                                        "members_dropped", "name_left", "both_published"};
     for (size_t n = 0; n < array_len(codes); n++) {
         if (strcmp(json_str(remark, "code"), codes[n]) == 0) {
             return true;
@@ -121,7 +121,8 @@ static void print_access_notes(const json_t *notes)
         json_t *note = json_array_get(notes, n);
         const char *code = json_str(note, "code");
         if (strcmp(code, "widened") == 0 || strcmp(code, "conflict") == 0 ||
-            strcmp(code, "members_dropped") == 0) {
+            strcmp(code, "members_dropped") == 0 || strcmp(code, "name_left") == 0 ||
+            strcmp(code, "both_published") == 0) {
             json_array_append(chosen, note);
         }
     }

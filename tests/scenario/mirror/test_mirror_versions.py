@@ -22,6 +22,13 @@ class Sites:
     def publish(self, name, data=None, **fields):
         return upload(self.east, name, data or os.urandom(100), **{"visibility": "public", **fields})
 
+    def release(self, name, site=None, **fields):
+        """Publishes with the cluster's switch, which keeps a history."""
+        site = site or self.east
+        image = upload(site, name, os.urandom(100), **{"visibility": "public", "os_hidden": True, **fields})
+        site.must("POST", f"/v1/images/{image}/replace")
+        return image
+
     def found(self, name, site=None):
         return {image["id"]: image["status"] for image in (site or self.west).list(f"visibility=all&name={name}")}
 
@@ -152,8 +159,13 @@ def successor_does_not_come(s):
     s.run()
     new = s.publish("untagged")
     s.east.set(old, os_hidden=True)
+    for words in (["--dry-run"], []):
+        result = s.run("--tag", "golden", *words, code=1)
+        s.results.equal("a successor without the tag is a problem", codes(result, "problems"), {old: "successor_untagged"})
+    s.results.equal("and the old version keeps the name", s.found("untagged"), {old: "active"})
+    s.east.set(new, tags=["golden"])
     s.run("--tag", "golden")
-    s.results.equal("the old version does not wait for one that is not selected", s.found("untagged"), {})
+    s.results.equal("until the new one has the tag", s.found("untagged"), {new: "active"})
 
     old = s.publish("refused")
     s.run()
@@ -166,6 +178,64 @@ def successor_does_not_come(s):
     s.east.set(new, tags=[])
     s.run()
     s.check_equal("when the new one is accepted", old, new)
+
+
+def rollbacks(s):
+    """West has the earlier version of only one of two names."""
+    good, absent = s.release("had", tags=["golden"]), s.release("lacked")
+    bad = [s.release(name, tags=["golden"]) for name in ("had", "lacked")]
+    s.run("--tag", "golden")
+    with s.watching("had") as seen:
+        for image in (good, absent):
+            s.east.must("POST", f"/v1/images/{image}/replace")
+        result = s.run("--tag", "golden")
+    s.results.equal("one switch repeats a rollback", (s.found("had"), seen), ({good: "active"}, {("active",)}))
+    s.results.equal("a withdrawn copy is hidden even if the name then finds nothing", s.found("lacked"), {})
+    s.results.equal("and the run says so", codes(result, "notes").get(bad[1]), "name_left")
+    s.check_equal("with their history", good, *bad)
+
+    s.east.must("POST", f"/v1/images/{good}/replace?name=stable")
+    s.east.must("POST", f"/v1/images/{s.release('next')}/replace?name=had")
+    s.run("--tag", "golden")
+    s.results.equal("a version that is published under another name waits for no successor", s.found("stable"), {good: "active"})
+    s.check_equal("after that switch", good)
+    s.run()
+
+
+def promotion_by_name(s):
+    versions = [s.release("promoted") for _ in range(3)]
+    s.run()
+    rows = [line for line in s.command("mirror", "list").stdout.splitlines() if " promoted " in line]
+    s.results.equal("`mirror list` marks the hidden versions", {row.split()[0] for row in rows if "hidden" in row}, set(versions[:2]))
+    s.results.equal("a name promotes all its versions", set(s.west.cluster.tessera("host1", "mirror", "promote", "promoted")["promoted"]), set(versions))
+    s.west.must("POST", f"/v1/images/{versions[1]}/replace")
+    s.results.equal("so that this site can roll back", s.west.image(versions[2]).get("os_glance_version_state"), "withdrawn")
+
+
+def both_publish(results):
+    """East's last build is shared with a partner, and was not mirrored any more. Two backups share a name, but have no history."""
+    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
+        s = Sites(east, west, results)
+        s.release("app", visibility="shared")
+        good, _ = s.release("undone"), s.release("undone")
+        s.run()
+        lost = s.release("app", visibility="shared")
+        east.share(lost, east.project("partner"))
+        east.must("POST", f"/v1/images/{good}/replace")
+        backups = [s.publish("backup")]
+        second.tessera("host1", "mirror", "promote", "--all", "--yes")
+        served = {"app": s.release("app", west, visibility="shared"), "undone": s.release("undone", west)}
+        backups.append(upload(west, "backup", b"made at west", visibility="public"))
+        back = Mirror(second, first, second.host("host1")["api_url"])
+        for words in (["--adopt"], ["--adopt", "--promote"]):
+            code, result, _ = back.run(*words, "--yes")
+            results.equal(f"{words} names the other version", (code, codes(result, "notes").get(lost)), (0, "both_published"))
+            results.equal("and lists the serving site's", {name: list(s.found(name, east)) for name in served}, {name: [image] for name, image in served.items()})
+        results.equal("which gets no member of the other", east.image(served["app"])["members"], set())
+        results.equal("namesakes without a history stay listed", set(s.found("backup", east)), set(backups))
+        s.run("--adopt", "--yes")
+        s.run()
+        results.equal("the second site follows again", {name: list(s.found(name)) for name in served}, {name: [image] for name, image in served.items()})
 
 
 def failover(s):
@@ -185,9 +255,10 @@ def failover(s):
 def body(first, results):
     with lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
         sites = Sites(east, west, results)
-        for part in (switches, exchanged_names, fewer_members, successor_does_not_come, deleted_later, deleted_predecessor, failover):
+        for part in (switches, exchanged_names, fewer_members, successor_does_not_come, rollbacks, deleted_later, deleted_predecessor, promotion_by_name, failover):
             results.note(part.__name__)
             part(sites)
+    both_publish(results)
 
 
 if __name__ == "__main__":

@@ -9,6 +9,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/connection.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/image_version.h"
 
 /* In a merge base: {project: true} */
 static const char state_revoked[] = "os_glance_revoked";
@@ -131,17 +132,33 @@ int state_set_active(struct site_link *to, const char *id, bool active, struct e
     return migration_code(site_call(to, "POST", path, NULL, NULL, err));
 }
 
+static int send_difference(struct site_link *to, const char *id, const json_t *before,
+                           const json_t *after, struct err *err)
+{
+    char path[128];
+    json_auto_t *patch = metadata_patch(before, after);
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
+    return json_array_size(patch) > 0 ? site_call(to, "PATCH", path, patch, NULL, err) : 0;
+}
+
+/* A host of 2.0.0 refuses the properties of a version's history as reserved. The copy then goes
+ * without them, until a run reaches an upgraded host. */
 static int change_fields(struct site_link *to, const char *id, const json_t *have,
                          const json_t *want, struct err *err)
 {
-    char path[128];
     json_auto_t *before = metadata_of(have, NULL), *after = metadata_of(want, NULL);
-    json_auto_t *patch = metadata_patch(before, after);
-    if (json_array_size(patch) == 0) {
-        return 0;
+    size_t size = json_object_size(before) + json_object_size(after);
+    struct err why = {0};
+    int status = send_difference(to, id, before, after, &why);
+    image_version_forget(before);
+    image_version_forget(after);
+    if (status == 403 && json_object_size(before) + json_object_size(after) < size) {
+        status = send_difference(to, id, before, after, &why);
     }
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    return migration_code(site_call(to, "PATCH", path, patch, NULL, err));
+    if (migration_code(status) != 0 && err != NULL) {
+        *err = why;
+    }
+    return migration_code(status);
 }
 
 /* An image that becomes shared gets back the members that it had when it last was. */

@@ -189,10 +189,7 @@ static int copy_state(struct worker *w, const json_t *source, const json_t *loca
     note_strangers(w->m, theirs, o);
     json_auto_t *want = merge_state(theirs, w->projects);
     o->updated = o->updated || !json_equal(have, want);
-    if (w->m->dry_run) {
-        return 0;
-    }
-    if ((rv = versions_hold(w, source, local, want, &o->hold, err)) != 0) {
+    if ((rv = versions_hold(w, source, local, want, o, err)) != 0 || w->m->dry_run) {
         return rv;
     }
     if (!metadata_has_data(local)) {

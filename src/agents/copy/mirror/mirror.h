@@ -36,8 +36,9 @@ enum scope {
 /* How a copy differs from its original until a new version takes over their name (versions.h). */
 enum hold {
     HOLD_NONE,
-    HOLD_HIDDEN, /* it is the new version */
-    HOLD_LISTED, /* it is the old one */
+    HOLD_HIDDEN,   /* it is the new version */
+    HOLD_LISTED,   /* it is the old one */
+    HOLD_STRANDED, /* it is the old one, and the new one has none of the mirror's tags */
 };
 
 /* What became of the item with the same number. */
@@ -58,8 +59,9 @@ struct outcome {
     bool lost;     /* this cluster has lost its data */
     bool unserved; /* that, or an outage, keeps the way back from ending */
     enum hold hold;
-    bool hidden;  /* its original is gone, and this run has hidden it for another version */
-    bool widened; /* its adoption lets more projects read it */
+    bool leaves_name; /* it gives up its name, although its successor has none of the tags */
+    bool hidden;      /* its original is gone, and this run has hidden it for another version */
+    bool widened;     /* its adoption lets more projects read it */
     enum merge_conflict conflict;
     json_t *dropped;   /* the members that it loses because the source hides its own, or NULL */
     json_t *strangers; /* its members without a partner: {id: name}, or NULL */
@@ -86,6 +88,7 @@ struct mirror {
     json_t *closed;        /* {id: true}: the first closing pass has changed these; NULL after it */
     bool ended;            /* after --promote no copy follows the source any more */
     json_t *promoted;      /* the ids that --promote has promoted, or NULL */
+    json_t *rivals;        /* the notes of mirror_settle_rivals, or NULL */
     bool promoted_in_part; /* it has failed before the way back had ended */
     bool no_source;        /* --from names no cloud, or this cluster */
     bool declined;         /* the operator has not confirmed the run */
@@ -168,6 +171,10 @@ int mirror_find_promotable(struct site_link *here, const char *cluster, json_t *
                            json_t *staying, struct err *err);
 /* Ends the way back from @cluster, after its images were promoted. */
 int mirror_end_way_back(struct site_link *here, const char *cluster, struct err *err);
+
+/* rivals.c: both sites may have published a name while they were apart. This hides the versions
+ * that only this site lists beside the source's, and names them in `rivals`. */
+void mirror_settle_rivals(struct mirror *mi);
 
 /* adoption.c: comes before an adoption. The action of @o stays ACTION_ADOPT if that may go on. */
 int mirror_merge(struct worker *w, const json_t *source, const json_t *local, struct outcome *o,

@@ -83,7 +83,8 @@ bool mirror_is_complete(const struct mirror *mi)
     for (size_t n = 0; n < mi->m.count; n++) {
         const struct item *i = &mi->m.items[n];
         const struct outcome *o = &mi->outcomes[n];
-        if (i->why != NULL || is_problem(mi, o) || (i->confined && o->action == ACTION_ALIGN)) {
+        bool stays_wrong = o->action == ACTION_ALIGN && (i->confined || o->hold == HOLD_STRANDED);
+        if (i->why != NULL || is_problem(mi, o) || stays_wrong) {
             return false;
         }
     }
@@ -123,6 +124,12 @@ static void add_change(json_t *notes, const struct item *i, const struct outcome
     if (o->hold == HOLD_LISTED) {
         add_remark(notes, i, "still_listed",
                    "the source has replaced it, but it stays listed until its new version is here");
+    }
+    if (o->leaves_name) {
+        add_remark(
+            notes, i, "name_left",
+            "the source has withdrawn or renamed it, and lists a version in its place that "
+            "has none of this mirror's tags. The name finds nothing here until that has one");
     }
     if (o->reactivated) {
         add_remark(notes, i, "reactivated",
@@ -224,6 +231,11 @@ static void add_item(const struct mirror *mi, size_t n, json_t *facts, json_t *r
         add_remark(json_arr(result, "notes"), i, "untagged",
                    "it has none of the tags any more; it stays, and still follows the source");
     }
+    if (aligned && o->hold == HOLD_STRANDED) {
+        add_remark(json_arr(result, "problems"), i, "successor_untagged",
+                   "the source has replaced it with a version that has none of this mirror's tags, "
+                   "so the name still finds the old one here. Tag the new version at the source");
+    }
     if (aligned && i->confined) {
         add_remark(json_arr(result, "problems"), i, "public_scope", migration_confined_text);
     }
@@ -255,6 +267,7 @@ json_t *mirror_summary(const struct mirror *mi, json_t **facts_out)
     for (size_t n = 0; n < mi->m.count; n++) {
         add_item(mi, n, facts, result);
     }
+    (void)json_array_extend(json_arr(result, "notes"), mi->rivals);
     (void)json_object_update(result, facts);
     (void)json_object_set(result, "pair_notes", mi->m.pair_notes);
     (void)json_object_set_new(result, "taken_over", mirror_scope(mi, true));

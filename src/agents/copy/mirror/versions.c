@@ -9,6 +9,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/client/connection.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/image_version.h"
 
 /* Nobody finds an image by a name that so many have, as a server's nightly snapshots may. Looking
  * at all of them for each new one would only slow the run down. */
@@ -84,6 +85,16 @@ static int list_here(struct worker *w, struct namesakes *n, struct err *err)
                                           : rv;
 }
 
+int versions_list_here(struct worker *w, const json_t *local, bool hidden, json_t **out,
+                       struct err *err)
+{
+    namesakes_auto_t here = {
+        .image = local, .owner = owner_of(local), .filter = hidden ? "&os_hidden=true" : NULL};
+    int rv = add_listed(&w->target, &here, "owner", err);
+    *out = json_incref(here.found);
+    return rv;
+}
+
 static struct namesakes namesakes_of_copy(const struct worker *w, const json_t *original)
 {
     return (struct namesakes){
@@ -119,21 +130,22 @@ int versions_has_predecessor(struct worker *w, const json_t *original, bool *out
 
 /* --- waiting for the new version ------------------------------------------------------------ */
 
-/* Whether the name of @original finds its copy @local, which may be NULL, and that has the data. */
-static bool is_in_place(const json_t *local, const json_t *original)
+bool versions_is_in_place(const json_t *local, const json_t *original)
 {
     return metadata_has_data(local) && !is_hidden(local) && step_same_text(local, original, "name");
 }
 
-/* When a run has copied all its data, it knows which images it leaves out on purpose. */
-static bool is_left_out(const struct mirror *mi, const char *id)
+/* When a run has copied all its data, it knows which images it leaves out on purpose. Returns the
+ * outcome of such an image, or NULL. */
+static const struct outcome *find_left_out(const struct mirror *mi, const char *id)
 {
     for (size_t n = 0; n < mi->m.count && mi->data_copied; n++) {
         if (strcmp(mi->m.items[n].id, id) == 0) {
-            return mi->m.items[n].why == NULL && mi->outcomes[n].action > ACTION_ALIGN;
+            bool left_out = mi->m.items[n].why == NULL && mi->outcomes[n].action > ACTION_ALIGN;
+            return left_out ? &mi->outcomes[n] : NULL;
         }
     }
-    return false;
+    return NULL;
 }
 
 /* Whether the copy @local is listed under a name that no longer finds its @original. Some
@@ -144,48 +156,91 @@ static bool is_superseded(const json_t *local, const json_t *original)
            (is_hidden(original) || !step_same_text(local, original, "name"));
 }
 
+/* Where the version is that the source lists in the place of a copy. A higher one counts first. */
+enum successor {
+    SUCCESSOR_NONE,     /* it has arrived, or there is none to wait for */
+    SUCCESSOR_UNTAGGED, /* no run will bring it */
+    SUCCESSOR_COMING,
+    SUCCESSOR_WHOLE, /* its data is here, and only the switch is left */
+};
+
 /* A version that stays listed under another name waits only for data. Otherwise two images that
  * have exchanged their names would wait for each other. */
-static int is_on_its_way(struct worker *w, const json_t *successor, const json_t *old, bool *out,
-                         struct err *err)
+static int locate(struct worker *w, const json_t *successor, const json_t *old, enum successor *out,
+                  struct err *err)
 {
     const struct mirror *mi = mirror_of(w);
+    const struct outcome *left_out = find_left_out(mi, id_of(successor));
     json_auto_t *local = NULL;
     int rv = migration_read(&w->target, id_of(successor), &local, err);
-    bool arrived = is_hidden(old) ? is_in_place(local, successor) : metadata_has_data(local);
-    *out = rv == 0 && metadata_has_data(successor) && !arrived &&
-           (local != NULL || mirror_selects(mi, successor)) && !is_left_out(mi, id_of(successor));
-    return rv;
+    bool arrived =
+        is_hidden(old) ? versions_is_in_place(local, successor) : metadata_has_data(local);
+    /* A run with --adopt has no tags of its own, and skips what the timer's tags do not select. */
+    bool skipped =
+        left_out != NULL && left_out->action == ACTION_IGNORE && left_out->unselected_before;
+    *out = SUCCESSOR_NONE;
+    if (rv != 0 || arrived || !metadata_has_data(successor)) {
+        return rv;
+    }
+    if (local == NULL && (skipped || !mirror_selects(mi, successor))) {
+        *out = SUCCESSOR_UNTAGGED;
+    } else if (left_out == NULL) {
+        *out = metadata_has_data(local) ? SUCCESSOR_WHOLE : SUCCESSOR_COMING;
+    }
+    return 0;
 }
 
-static int awaits_successor(struct worker *w, const json_t *original, const json_t *local,
-                            bool *out, struct err *err)
+static int find_successor(struct worker *w, const json_t *original, const json_t *local,
+                          enum successor *out, struct err *err)
 {
     namesakes_auto_t there = {.image = local, .owner = owner_of(original)};
     int rv = add_listed(&w->source, &there, "owner", err);
-    for (size_t i = 0; i < json_array_size(there.found) && rv == 0 && !there.more && !*out; i++) {
-        rv = is_on_its_way(w, json_array_get(there.found, i), original, out, err);
+    for (size_t i = 0; i < json_array_size(there.found) && rv == 0 && !there.more; i++) {
+        enum successor one = SUCCESSOR_NONE;
+        rv = locate(w, json_array_get(there.found, i), original, &one, err);
+        *out = one > *out ? one : *out;
     }
     return rv;
 }
 
-int versions_hold(struct worker *w, const json_t *original, const json_t *local, json_t *want,
-                  enum hold *out, struct err *err)
+/* A name that finds nothing is better than a withdrawn version. So that one waits only for the
+ * switch that this run is about to make. A version that a switch has published under another name
+ * waits for no successor that will never come, because that name needs it. */
+static enum hold hold_of_old(const struct mirror *mi, const json_t *original,
+                             enum successor successor)
 {
+    if (successor == SUCCESSOR_NONE) {
+        return HOLD_NONE;
+    }
+    if (image_version_is(original, VERSION_WITHDRAWN)) {
+        return successor == SUCCESSOR_WHOLE && !mi->data_copied ? HOLD_LISTED : HOLD_NONE;
+    }
+    if (successor != SUCCESSOR_UNTAGGED) {
+        return HOLD_LISTED;
+    }
+    return is_hidden(original) || image_version_published(original) == 0 ? HOLD_STRANDED
+                                                                         : HOLD_NONE;
+}
+
+int versions_hold(struct worker *w, const json_t *original, const json_t *local, json_t *want,
+                  struct outcome *o, struct err *err)
+{
+    enum successor successor = SUCCESSOR_NONE;
     bool waits = false;
-    *out = HOLD_NONE;
-    int rv = is_superseded(local, original) ? awaits_successor(w, original, local, &waits, err) : 0;
-    if (waits) {
-        *out = HOLD_LISTED;
+    int rv =
+        is_superseded(local, original) ? find_successor(w, original, local, &successor, err) : 0;
+    o->hold = hold_of_old(mirror_of(w), original, successor);
+    if (o->hold != HOLD_NONE) {
         json_set_bool(want, "os_hidden", false);
         json_set_str(want, "name", json_str(local, "name"));
         return rv;
     }
-    if (rv == 0 && !is_in_place(local, original)) {
+    o->leaves_name = o->leaves_name || successor == SUCCESSOR_UNTAGGED;
+    if (rv == 0 && !versions_is_in_place(local, original)) {
         rv = versions_has_predecessor(w, original, &waits, err);
     }
     if (waits) {
-        *out = HOLD_HIDDEN;
+        o->hold = HOLD_HIDDEN;
         json_set_bool(want, "os_hidden", true);
     }
     return rv;
@@ -207,6 +262,11 @@ static int set_listing(struct worker *w, const char *id, const json_t *original,
     }
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     return migration_code(site_call(&w->target, "PATCH", path, patch, NULL, err));
+}
+
+int versions_hide(struct worker *w, const char *id, struct err *err)
+{
+    return set_listing(w, id, NULL, err);
 }
 
 /* Appends {local, original, mark} to @replaced if the listed image @local gives way to the copy of
@@ -255,8 +315,8 @@ static int needs_patches(struct worker *w, const json_t *successor, const json_t
     return 0;
 }
 
-/* *done_out stays false if the cluster cannot do it in one change. Hosts of 1.1.0 lack the call,
- * and it refuses to take a name from projects, which the source may have done with two patches. */
+/* *done_out stays false if the cluster cannot do it in one change. It refuses to take a name from
+ * projects, which the source may have done with two patches. */
 static int switch_at_once(struct worker *w, const char *id, const json_t *replaced, bool *done_out,
                           struct err *err)
 {
@@ -330,5 +390,5 @@ int versions_hide_withdrawn(struct worker *w, const json_t *local, bool *hidden_
         return rv;
     }
     *hidden_out = true;
-    return w->m->dry_run ? 0 : set_listing(w, id_of(local), NULL, err);
+    return w->m->dry_run ? 0 : versions_hide(w, id_of(local), err);
 }

@@ -926,6 +926,9 @@ paths:
               type: object
               properties:
                 image: {type: string}
+                follow:
+                  type: boolean
+                  description: With image, which must be listed. The order covers whichever version of its owner and name is listed. Hosts of 2.0.0 refuse it.
                 tag: {type: string}
                 'on': {type: array, items: {type: string}}
                 zone: {type: string}
@@ -2898,7 +2901,9 @@ paths:
       operationId: undeleteImage
       tags: [Images]
       summary: Bring a deleted image back
-      description: The caller needs the right delete_image, and the image must fit into its project's quota.
+      description: >-
+        The caller needs the right delete_image, and the image must fit into its project's quota. If its name has a history and a listed version, it comes back
+        hidden, no more visible than that version, and without the members that it lacks.
       x-access: user
       responses:
         '200':
@@ -2918,11 +2923,19 @@ paths:
       tags: [Images]
       summary: Make an active image the only listed one of its owner with its name
       description: >-
-        One change lists the image and hides the others. Their members become its members too, with their answers. The caller needs the right modify_image for each
-        image, and add_member if there are new members. 409: the image is not active, or other projects would lose the name.
+        One change lists the image and hides the others. It gets their members, with their answers, and loses its own unless the name finds it already.
+        The caller needs the right modify_image for each image, and add_member or delete_member if its members change.
+        The properties os_glance_version_state, os_glance_version_published and os_glance_version_build record the history.
+        409: the image is not active, other projects would lose the name or gain it unasked, or another version than from is listed.
+        415: its data is empty, cut off or no disk, and that of the listed version is not.
       x-access: user
       parameters:
       - {name: name, in: query, schema: {type: string}, description: The image gets this name in the same change.}
+      - name: visibility
+        in: query
+        schema: {type: string, enum: [public, community, shared, private]}
+        description: The image gets it. Without it, an earlier or withdrawn version is narrowed to the listed one's visibility, and any other wider image is refused.
+      - {name: from, in: query, schema: {type: string}, description: The id of the version that must still be listed.}
       responses:
         '200':
           description: OK
@@ -2933,6 +2946,7 @@ paths:
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
         '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/WrongFormat'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/image-replacement:
@@ -2956,6 +2970,7 @@ paths:
                 required: [replaces]
                 properties:
                   replaces: {type: array, items: {type: string}, description: The ids of the images that would be hidden.}
+                  history: {type: boolean, description: 'The host keeps a history, and knows the parameters visibility and from. Hosts of 2.0.0 omit it, and ignore them.'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -3569,6 +3584,7 @@ paths:
                 required: [rights, images]
                 properties:
                   admin: {type: boolean, description: Whether the caller is an administrator. The rule context_is_admin can exclude a holder of the role. Hosts of 1.1.0 omit it.}
+                  project: {type: string, description: 'The id of the caller''s project, or empty if the login has none. Hosts of 2.0.0 omit it.'}
                   rights: {type: array, items: {type: string}}
                   images: {type: object, additionalProperties: {type: array, items: {type: string}}}
                   members:
@@ -3931,6 +3947,9 @@ components:
       properties:
         id: {type: string}
         name: {type: [string, 'null']}
+        owner: {type: [string, 'null'], description: 'Hosts of 2.0.0 omit it, as they do visibility and os_hidden.'}
+        visibility: {type: string}
+        os_hidden: {type: boolean}
         status: {type: string}
         cluster: {type: string, description: The source's id.}
         promoted: {type: boolean}
@@ -3972,6 +3991,7 @@ components:
       properties:
         id: {type: string}
         image: {type: string}
+        name: {type: string, description: Present if the order follows this name.}
         tag: {type: string}
         'on': {type: array, items: {type: string}}
         zone: {type: string}

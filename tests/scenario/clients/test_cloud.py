@@ -1,7 +1,8 @@
 """Real virtual machines boot from Tessera through a cache, and a snapshot survives the death of the host that receives it.
-The stock client boots the versions of docs/versions.md.
+Another project boots and rebuilds a server by a name whose versions change, as in docs/versions.md.
 
 LONG=1 adds a raw image, shelving, and Cinder: a volume from an image, a boot from it, and an image from the volume."""
+import json
 import os
 import subprocess
 import sys
@@ -11,6 +12,12 @@ from lib import caches, cloud, manual, real_nova
 
 SLOW = True
 MEBIBYTES = 36  # more than two pieces
+SDK_CHANGE = """
+import sys, openstack
+images = openstack.connect().image
+images.update_image(images.get_image(sys.argv[1]), min_ram=1)
+images.update_image_properties(images.get_image(sys.argv[1]), by_sdk="yes")
+"""
 
 
 def snapshot_survives(lab, stack, results):
@@ -34,27 +41,54 @@ def snapshot_survives(lab, stack, results):
 
 def versions(stack, results, snapshot):
     """The old version is a new disk, whose guest prints 1. The new version is the snapshot, whose guest prints 2."""
-    nova, environment = stack.nova, stack.environment()
-    environment["PATH"] = f"{lib.BIN}:{os.environ['PATH']}"
+    nova, keystone = stack.nova, stack.keystone
+    partner = keystone.project("partner")
+    keystone.grant(keystone.user("partner", cloud.PASSWORD), partner, "member")
+    token = keystone.login("partner", cloud.PASSWORD, "partner")[0]
 
-    def run(*words):
+    def run(*words, user=cloud.USER):
+        environment = {**stack.environment(), "OS_USERNAME": user, "OS_PROJECT_NAME": user, "PATH": f"{lib.BIN}:{os.environ['PATH']}"}
         return subprocess.run(words, env=environment, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, timeout=real_nova.WAIT_SECONDS,
                               check=True).stdout.strip()
 
-    def boot(image):
-        """These guests have no network."""
-        words = manual.section("versions.md", "Test")[0].words({"app-1234": image, "small": real_nova.FLAVOR, "--network": "--nic", "private": "none"})
-        return run(*words, "-f", "value", "-c", "id")
+    def record(image):
+        return stack.ask("GET", f"/v2/images/{image}").json()
 
-    old = stack.image(name="app")
-    run("tessera", "image", "set", snapshot, "--name", "app-1234")
+    def history(properties):
+        return {key: value for key, value in properties.items() if "os_glance_version" in key}
+
+    def rebuild(image):
+        run("openstack", "server", "rebuild", "--image", image, "--wait", server, user="partner")
+        return nova.boots(server)
+
+    old = stack.image(name="app-1233")
+    run("tessera", "image", "set", old, "--name", "app", "--replace")
+    run("tessera", "image", "share", "app", partner)
+    run("tessera", "image", "accept", "app", user="partner")
+    words = manual.section("versions.md", "Test")[0].words({"app-1234": "app", "small": real_nova.FLAVOR, "--network": "--nic", "private": "none"})
+    server = run(*words, "-f", "value", "-c", "id", user="partner")  # these guests have no network
+    owners_token, nova.token = nova.token, token
+    results.equal("another project boots by the name", nova.boots(server), 1)
+
+    run("tessera", "image", "set", snapshot, "--name", "app-1234", "--shared")
     run(*manual.section("versions.md", "Publish")[0].words())
-    results.check("the old version is hidden", stack.ask("GET", f"/v2/images/{old}").json()["os_hidden"])
-    server = boot("app")
-    results.equal("the stock client boots the new version by its name", nova.boots(server), 2)
-    run("openstack", "server", "rebuild", "--image", old, "--wait", server)
-    results.equal("Nova rebuilds the server from the hidden version", nova.boots(server), 1)
-    results.equal("the stock client boots the hidden version by its id", nova.boots(boot(old)), 1)
+    results.equal("a rebuild by the name gets the new version", rebuild("app"), 2)
+    run("tessera", "image", "rollback", snapshot)
+    results.equal("after a rollback, a rebuild by the name gets the old version", rebuild("app"), 1)
+
+    made = nova.snapshot(server)
+    nova.settle(server)
+    results.equal("a hidden version still rebuilds by its id", (record(snapshot)["os_hidden"], rebuild(snapshot)), (True, 2))
+    nova.token = owners_token
+    shown = json.loads(run("openstack", "image", "show", made, "-f", "json", user="partner"))
+    results.equal("the server's snapshot has none of the history", (shown["status"], history(shown["properties"])), ("active", {}))
+
+    before = history(record(old))
+    run("openstack", "image", "set", "--property", "by_client=yes", "app")
+    run("/usr/bin/python3", "-c", SDK_CHANGE, old)
+    after = record(old)
+    results.equal("the stock client and openstacksdk change a version", [after.get(key) for key in ("by_client", "by_sdk", "min_ram")], ["yes", "yes", 1])
+    results.equal("and leave its history as it is", (len(before), history(after)), (3, before))
 
 
 def shelving(stack, results):

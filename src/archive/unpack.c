@@ -184,6 +184,11 @@ bool unpack_paused(const struct unpack *u)
     return archive_paused(u) || (u != NULL && u->rewrite_busy);
 }
 
+bool unpack_is_archive(const struct unpack *u)
+{
+    return archive_of(u) != NULL;
+}
+
 int64_t unpack_size(const struct unpack *u)
 {
     return archive_of(u) != NULL ? extract_size(archive_of(u)) : -1;

@@ -86,6 +86,8 @@ int unpack_step(struct unpack *u, const void **in, size_t *in_size, bool last, v
 size_t unpack_memory(const struct unpack *u);
 /* Whether the last step ended only to stay short, so that the next one has more to do. */
 bool unpack_paused(const struct unpack *u);
+/* Whether one of the layers that were found so far is a tar or a zip. @u may be NULL. */
+bool unpack_is_archive(const struct unpack *u);
 /* The size of all output, if a header that was read has announced it, or -1. */
 int64_t unpack_size(const struct unpack *u);
 /* A new object with the properties that follow from the descriptor of an OVA, as far as the archive

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/image/replace.h"
+#include "cli/image/audience.h"
 #include "cli/image/commands.h"
 #include "cli/image/fields.h"
 #include "cli/image/image_change.h"
@@ -10,9 +10,12 @@
 #include "cli/image/images.h"
 #include "cli/image/nova_values.h"
 #include "cli/image/project.h"
+#include "cli/image/version_notes.h"
+#include "cli/image/versions.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/model/image_status.h"
 
 /* --- set and unset -------------------------------------------------------------------------- */
 
@@ -45,7 +48,7 @@ static bool tags_fit_path(const json_t *tags)
 struct edit {
     const json_t *patch, *tags;
     const char *tag_method;
-    bool makes_shared;
+    const json_t *fields; /* those that `image set` gives, or NULL */
 };
 
 /* An image keeps its members while it is not shared, and the API shows them only while it is. */
@@ -72,37 +75,103 @@ static void tell_returned_members(struct cli *cli, const char *id)
     }
 }
 
+static bool is_wider(struct cli *cli, const json_t *version, const void *fields)
+{
+    (void)cli;
+    return audience_compare(version, fields) > 0;
+}
+
+static bool is_narrower(struct cli *cli, const json_t *version, const void *fields)
+{
+    (void)cli;
+    return audience_compare(version, fields) < 0;
+}
+
+static bool has_other_owner(struct cli *cli, const json_t *version, const void *fields)
+{
+    (void)cli;
+    return !json_equal(json_object_get(fields, "owner"), json_object_get(version, "owner"));
+}
+
+static int set_field(struct cli *cli, const json_t *version, const json_t *fields, const char *key)
+{
+    char path[128];
+    json_auto_t *patch = tsr_need(json_array());
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", json_str_or(version, "id", ""));
+    image_patch_add(patch, "add", key, json_object_get(fields, key));
+    return audience_call(cli, version, "PATCH", path, patch);
+}
+
+static int narrow(struct cli *cli, const json_t *version, const void *fields)
+{
+    int rv = set_field(cli, version, fields, "visibility");
+    if (rv == CLI_OK && audience_is_members(fields)) {
+        tell_returned_members(cli, json_str_or(version, "id", ""));
+    }
+    return rv;
+}
+
+/* The new owner needs the earlier versions for a rollback. */
+static int give_away(struct cli *cli, const json_t *version, const void *fields)
+{
+    return versions_state(version) == VERSIONS_EARLIER ? set_field(cli, version, fields, "owner")
+                                                       : AUDIENCE_STAYS;
+}
+
+static bool changes(const json_t *image, const json_t *fields, const char *key)
+{
+    const json_t *value = json_object_get(fields, key);
+    return value != NULL && !json_equal(value, json_object_get(image, key));
+}
+
+/* @image, which is its record of before, has got the @fields. */
+static int edit_other_versions(struct cli *cli, const json_t *image, const json_t *fields)
+{
+    const char *visibility = json_str(fields, "visibility");
+    bool by_name = versions_by_name(cli->argv[0], image);
+    char open[64];
+    (void)snprintf(open, sizeof(open), "more open than %s", visibility != NULL ? visibility : "");
+    struct audience_change wider = {.state = open, .holds = is_wider, .end = narrow, .arg = fields};
+    struct audience_change closed = {.state = "closed", .holds = is_narrower, .arg = fields};
+    struct audience_change owned = {
+        .state = "with the former owner", .holds = has_other_owner, .arg = fields};
+    owned.end = changes(image, fields, "name") ? NULL : give_away; /* it has left their name */
+    int rv = visibility != NULL ? audience_change_others(cli, image, by_name, &wider) : CLI_OK;
+    if (rv == CLI_OK && by_name && is_narrower(cli, image, fields)) {
+        rv = audience_change_others(cli, image, true, &closed);
+    }
+    if (rv == CLI_OK && changes(image, fields, "owner")) {
+        rv = audience_change_others(cli, image, by_name, &owned);
+    }
+    return rv;
+}
+
 static int apply_edit(struct change *c, json_t *image)
 {
     const struct edit *e = c->arg;
     const char *id = json_str_or(image, "id", "");
     char path[128];
+    json_auto_t *now = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
-    int rv = json_array_size(e->patch) > 0 ? change_call(c, "PATCH", path, e->patch, NULL) : CLI_OK;
+    int rv = json_array_size(e->patch) > 0 ? change_call(c, "PATCH", path, e->patch, &now) : CLI_OK;
     if (rv != CLI_OK) {
         return rv;
     }
-    if (e->makes_shared && strcmp(json_str_or(image, "visibility", ""), "shared") != 0) {
+    if (audience_is_members(e->fields) && !audience_is_members(image)) {
         tell_returned_members(c->cli, id);
+    }
+    if (changes(image, e->fields, "name") || changes(image, e->fields, "owner") ||
+        changes(image, e->fields, "os_hidden")) {
+        version_notes_second_match(c->cli, now);
+    }
+    if ((rv = edit_other_versions(c->cli, image, e->fields)) != CLI_OK) {
+        return rv;
     }
     rv = send_tags(c, id, e->tag_method, e->tags);
     if (rv != CLI_OK && (json_array_size(e->patch) > 0) + json_array_size(e->tags) > 1) {
         (void)fputs("tessera: the changes before that tag were made\n", stderr);
     }
     return rv == CLI_OK ? images_report(c->cli, id, "was changed") : rv;
-}
-
-/* Other changes would be requests of their own, and a refused switch would leave them behind. */
-static int set_replacing(struct cli *cli, const json_t *fields)
-{
-    const char *name = json_str(fields, "name");
-    if (json_object_size(fields) > (name != NULL ? 1 : 0)) {
-        (void)fputs("tessera: --replace goes only with --name. Make the other changes first\n",
-                    stderr);
-        return CLI_USAGE;
-    }
-    int rv = cli_connect_image(cli);
-    return rv == CLI_OK ? replace_with_operand(cli, name) : rv;
 }
 
 int cmd_image_set(struct cli *cli)
@@ -113,7 +182,7 @@ int cmd_image_set(struct cli *cli)
     const char *key;
     bool good = fields_take(cli, fields) && tags_fit_path(json_arr(fields, "tags"));
     if (good && cli_flag(cli, "--replace")) {
-        return cli->argc == 1 ? set_replacing(cli, fields) : CLI_USAGE;
+        return cli->argc == 1 ? cmd_image_set_replacing(cli, fields) : CLI_USAGE;
     }
     good = good && json_object_size(fields) > 0 && cli->argc == 1;
     int rv = good ? cli_connect_image(cli) : CLI_USAGE;
@@ -127,11 +196,12 @@ int cmd_image_set(struct cli *cli)
             image_patch_add(patch, "add", key, value);
         }
     }
-    struct edit e = {.patch = patch,
-                     .tags = json_arr(fields, "tags"),
-                     .tag_method = "PUT",
-                     .makes_shared = strcmp(json_str_or(fields, "visibility", ""), "shared") == 0};
-    return image_change_one(cli, "changed", apply_edit, &e);
+    struct edit e = {
+        .patch = patch, .tags = json_arr(fields, "tags"), .tag_method = "PUT", .fields = fields};
+    bool only_closes = json_object_size(fields) == 1 &&
+                       strcmp(json_str_or(fields, "visibility", ""), "private") == 0;
+    return image_change_for(cli, only_closes ? LOOKUP_TO_CLOSE : LOOKUP_TO_CHANGE, "changed",
+                            apply_edit, &e);
 }
 
 int cmd_image_unset(struct cli *cli)
@@ -158,6 +228,7 @@ struct action {
     const char *before, *after; /* the path has the image's id between them */
     const char *done, *result;  /* "deactivated", and "is deactivated" */
     bool undeletes;
+    void (*then)(struct cli *cli, const json_t *image); /* prints its notes; may be NULL */
 };
 
 static int select_images(struct change *c)
@@ -182,6 +253,26 @@ static void advise_promotion(struct cli *cli, const char *id)
     }
 }
 
+static void tell_undeleted(struct cli *cli, const json_t *image)
+{
+    version_notes_undeleted(cli, image);
+    advise_promotion(cli, json_str_or(image, "id", ""));
+}
+
+static bool is_active(struct cli *cli, const json_t *version, const void *arg)
+{
+    (void)cli;
+    (void)arg;
+    return image_status_in(version, IMAGE_ACTIVE);
+}
+
+/* A rollback needs the other versions, so they are only named. */
+static void tell_active(struct cli *cli, const json_t *image)
+{
+    struct audience_change active = {.state = "active", .holds = is_active};
+    (void)audience_change_others(cli, image, false, &active);
+}
+
 static int apply_action(struct change *c, json_t *image)
 {
     const struct action *a = c->arg;
@@ -192,8 +283,8 @@ static int apply_action(struct change *c, json_t *image)
     if (rv == CLI_OK && !c->cli->json) {
         images_tell(image, a->result);
     }
-    if (rv == CLI_OK && a->undeletes) {
-        advise_promotion(c->cli, id);
+    if (rv == CLI_OK && a->then != NULL) {
+        a->then(c->cli, image);
     }
     return rv;
 }
@@ -213,17 +304,17 @@ static int run_action(struct cli *cli, struct action *a)
 int cmd_image_undelete(struct cli *cli)
 {
     return run_action(cli, &(struct action){"/v1/deleted-images", "/undelete", "undeleted",
-                                            "was undeleted", true});
+                                            "was undeleted", true, tell_undeleted});
 }
 
 int cmd_image_deactivate(struct cli *cli)
 {
     return run_action(cli, &(struct action){"/v2/images", "/actions/deactivate", "deactivated",
-                                            "is deactivated", false});
+                                            "is deactivated", false, tell_active});
 }
 
 int cmd_image_reactivate(struct cli *cli)
 {
     return run_action(cli, &(struct action){"/v2/images", "/actions/reactivate", "reactivated",
-                                            "is active", false});
+                                            "is active", false, NULL});
 }

@@ -8,8 +8,10 @@
 #include "cli/image/fields.h"
 #include "cli/image/from_url.h"
 #include "cli/image/images.h"
+#include "cli/image/lookup.h"
 #include "cli/image/new_images.h"
 #include "cli/image/nova_values.h"
+#include "cli/image/version_notes.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
@@ -118,8 +120,11 @@ static int copy(struct cli *cli, json_t *original, json_t *fields, bool replaces
         return rv;
     }
     json_auto_t *images = tsr_need(json_pack("[O]", image));
-    if (replaces && (rv = replace_publish(cli, images)) != CLI_OK) {
+    if (replaces && (rv = replace_publish(cli, &o, fields, images)) != CLI_OK) {
         return rv;
+    }
+    if (!replaces) {
+        version_notes_second_match(cli, image);
     }
     warn_of_references(inherited);
     new_images_print(cli, images);
@@ -140,7 +145,7 @@ int cmd_image_copy(struct cli *cli)
     connection_keep_open(&cli->conn);
     int rv;
     if ((rv = cli_connect_image(cli)) != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK ||
-        (rv = images_read(cli, cli->argv[0], &original)) != CLI_OK) {
+        (rv = lookup_record(cli, LOOKUP_TO_OPEN, cli->argv[0], &original)) != CLI_OK) {
         return rv;
     }
     return copy(cli, original, fields, replaces);

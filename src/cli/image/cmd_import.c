@@ -10,15 +10,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/image/versions.h"
 #include "cli/identity/directory.h"
+#include "cli/image/audience.h"
 #include "cli/image/commands.h"
 #include "cli/image/deleted.h"
 #include "cli/image/exported.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
+#include "cli/image/lookup.h"
 #include "cli/image/project.h"
 #include "cli/image/send.h"
+#include "cli/image/version_notes.h"
+#include "cli/image/versions.h"
 #include "cli/outcome.h"
 #include "cli/terminal/table.h"
 #include "client/transfer/pieces.h"
@@ -32,6 +35,7 @@
 #include "tessera/client/metadata.h"
 #include "tessera/model/image_fields.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/image_version.h"
 #include "tessera/model/reason.h"
 
 #define GOES_ON "tessera: interrupted. Run the same command again to continue\n"
@@ -94,7 +98,8 @@ static int add_members(struct cli *cli, const char *id, const json_t *members)
 struct import_source {
     struct exported *files;
     const json_t *record;
-    const char *owner; /* NULL: as exported over the local socket, else the caller's project */
+    const json_t *members; /* those of the record that the image is to get */
+    const char *owner;     /* NULL: as exported over the local socket, else the caller's project */
     bool new_id;
     bool again;                    /* an earlier attempt has made the image */
     char mark[2 * MARK_BYTES + 1]; /* the value of UNFINISHED, which is a digest of the record */
@@ -473,7 +478,7 @@ static int fill(struct cli *cli, const json_t *image, const struct import_source
 {
     const char *id = json_str_or(image, "id", "");
     set_replicas(cli, id, from->record);
-    int rv = add_members(cli, id, json_arr(from->record, "members"));
+    int rv = add_members(cli, id, from->members);
     return rv == CLI_OK && from->files->fd >= 0 ? send_data(cli, image, from) : rv;
 }
 
@@ -534,6 +539,7 @@ static json_t *describe(struct cli *cli, const struct import_source *from)
     json_t *body = metadata_settable(from->record);
     (void)json_object_del(body, ""); /* complete */
     (void)json_object_del(body, UNFINISHED);
+    image_version_forget(body); /* it may be the history of another cluster */
     if (from->new_id) {
         (void)json_object_del(body, "id"); /* no later attempt continues with that image */
     } else {
@@ -553,10 +559,67 @@ static json_t *describe(struct cli *cli, const struct import_source *from)
     return body;
 }
 
-static int import_image(struct cli *cli, struct import_source *from)
+/* *@listed_out is the listed version of the name in @body, or NULL if that name has no history. */
+static int find_listed(struct cli *cli, const struct import_source *from, const json_t *body,
+                       json_t **listed_out)
 {
-    make_mark(from);
-    json_auto_t *body = describe(cli, from), *image = NULL;
+    json_auto_t *versions = NULL;
+    json_auto_t *planned =
+        tsr_need(json_pack("{s:s?,s:s?}", "name", json_str(body, "name"), "owner",
+                           json_str_or(body, "owner", lookup_project(cli))));
+    int rv = versions_read(cli, planned, &versions);
+    bool has_history =
+        image_version_published(from->record) != 0 || versions_have_history(versions);
+    for (size_t n = 0; has_history && n < json_array_size(versions) && *listed_out == NULL; n++) {
+        json_t *other = json_array_get(versions, n);
+        if (versions_state(other) == VERSIONS_LISTED &&
+            !json_equal(json_object_get(other, "id"), json_object_get(body, "id"))) {
+            *listed_out = json_incref(other);
+        }
+    }
+    return rv;
+}
+
+/* Beside a @listed version, the image is hidden, and has no reader that the name has lost. Returns
+ * a new array with the members that it keeps. */
+static json_t *join_versions(struct cli *cli, const json_t *listed, const json_t *members,
+                             json_t *body)
+{
+    json_auto_t *allowed = json_array_size(members) > 0 ? audience_members(cli, listed) : NULL;
+    json_t *kept = tsr_need(json_array());
+    for (size_t n = 0; n < json_array_size(members); n++) {
+        json_t *member = json_array_get(members, n);
+        if (json_object_get(allowed, json_str_or(member, "member_id", "")) != NULL) {
+            (void)json_array_append(kept, member);
+        }
+    }
+    if (audience_compare(body, listed) > 0) {
+        (void)json_set_str(body, "visibility", json_str(listed, "visibility"));
+    }
+    (void)json_set_bool(body, "os_hidden", true);
+    return kept;
+}
+
+static void tell_joined(const struct import_source *from, const json_t *body, const char *id)
+{
+    bool has_all =
+        json_array_size(from->members) == json_array_size(json_arr(from->record, "members"));
+    (void)fprintf(stderr,
+                  "tessera: its name has a listed version, so it was imported hidden and %s%s. To "
+                  "list it, run `tessera image set %s --replace`\n",
+                  json_str_or(body, "visibility", ""),
+                  has_all ? "" : ", without the members that the listed one lacks", id);
+}
+
+/* @body is as of `describe`. */
+static int import_as(struct cli *cli, struct import_source *from, json_t *body,
+                     const json_t *listed)
+{
+    json_auto_t *permitted = tsr_need(json_copy(body)), *image = NULL;
+    json_t *exported = json_arr(from->record, "members");
+    json_auto_t *members =
+        listed != NULL ? join_versions(cli, listed, exported, body) : json_incref(exported);
+    from->members = members;
     interrupt_catch(); /* before there is an image to delete */
     int rv = create(cli, from, body, &image);
     if (rv != CLI_OK) {
@@ -578,8 +641,12 @@ static int import_image(struct cli *cli, struct import_source *from)
         (void)printf("%s\n", id);
     }
     tell_new_owner(cli, from, image);
-    tell_new_visibility(from->record, body);
-    versions_tell_newest(cli, image);
+    tell_new_visibility(from->record, permitted);
+    if (listed != NULL) {
+        tell_joined(from, body, id);
+    } else {
+        version_notes_newest(cli, image);
+    }
     if (from->files->fd < 0) {
         (void)fputs("tessera: warning: the export has no data, so the image is only queued\n",
                     stderr);
@@ -592,6 +659,14 @@ static int import_image(struct cli *cli, struct import_source *from)
         (void)images_report(cli, id, "was imported");
     }
     return rv;
+}
+
+static int import_image(struct cli *cli, struct import_source *from)
+{
+    make_mark(from);
+    json_auto_t *body = describe(cli, from), *listed = NULL;
+    int rv = find_listed(cli, from, body, &listed);
+    return rv == CLI_OK ? import_as(cli, from, body, listed) : rv;
 }
 
 int cmd_image_import(struct cli *cli)

@@ -2,8 +2,11 @@
 #include <string.h>
 
 #include "cli/change.h"
+#include "cli/image/audience.h"
 #include "cli/image/commands.h"
 #include "cli/image/images.h"
+#include "cli/image/lookup.h"
+#include "cli/image/versions.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/str.h"
 #include "tessera/model/duration.h"
@@ -12,7 +15,12 @@ enum { LINK_ID = 16, LINK_PATH = 128 };
 
 static const char mark[] = "/v1/links/";
 
-static int find_links(struct cli *cli, char path[LINK_PATH])
+static void links_path(const json_t *image, char path[LINK_PATH])
+{
+    (void)snprintf(path, LINK_PATH, "/v1/images/%.64s/links", json_str_or(image, "id", ""));
+}
+
+static int find_image(struct cli *cli, enum lookup_purpose purpose, json_t **image_out)
 {
     /* A search for that name would put the secret into a query, which proxies log. */
     if (strstr(cli->argv[0], mark) != NULL) {
@@ -20,11 +28,7 @@ static int find_links(struct cli *cli, char path[LINK_PATH])
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);
-    if (rv != CLI_OK || (rv = cli_take_image(cli)) != CLI_OK) {
-        return rv;
-    }
-    (void)snprintf(path, LINK_PATH, "/v1/images/%s/links", cli->image_id);
-    return CLI_OK;
+    return rv == CLI_OK ? lookup_record(cli, purpose, cli->argv[0], image_out) : rv;
 }
 
 /* Only the URL goes to standard output, so that a script can take it from there. */
@@ -60,18 +64,51 @@ int cmd_image_link(struct cli *cli)
         (void)fputs("tessera: --for takes a duration such as 90s, 30m, 12h or 7d\n", stderr);
         return CLI_USAGE;
     }
-    json_auto_t *link = NULL;
+    json_auto_t *link = NULL, *image = NULL;
     json_auto_t *body =
         json_pack("{s:I,s:s*}", "seconds", (json_int_t)(ms / 1000), "file_name", file_name);
-    int rv = cli->argc == 1 && body != NULL ? find_links(cli, path) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = change_send(cli,
-                                          &(struct change_request){"a link to image", cli->image_id,
-                                                                   "made", "POST", path, body},
-                                          &link)) != CLI_OK) {
+    int rv = cli->argc == 1 && body != NULL ? find_image(cli, LOOKUP_TO_OPEN, &image) : CLI_USAGE;
+    if (rv != CLI_OK) {
         return rv;
     }
-    print_link(cli, link, ms / 1000);
-    return CLI_OK;
+    links_path(image, path);
+    const struct change_request request = {
+        "a link to image", json_str(image, "id"), "made", "POST", path, body};
+    if ((rv = change_send(cli, &request, &link)) == CLI_OK) {
+        print_link(cli, link, ms / 1000);
+    }
+    return rv;
+}
+
+/* Appends the links to @image, and if the operand is its name, those to its other versions too. */
+static int read_links(struct cli *cli, const json_t *image, json_t *links)
+{
+    char path[LINK_PATH];
+    json_auto_t *versions = NULL;
+    links_path(image, path);
+    int rv = images_read_pages(cli, path, "links", links);
+    if (rv == CLI_OK && versions_by_name(cli->argv[0], image)) {
+        rv = versions_read(cli, image, &versions);
+    }
+    for (size_t n = 0; n < json_array_size(versions) && rv == CLI_OK; n++) {
+        const json_t *other = json_array_get(versions, n);
+        links_path(other, path);
+        if (!json_equal(json_object_get(other, "id"), json_object_get(image, "id"))) {
+            rv = images_read_pages(cli, path, "links", links);
+        }
+    }
+    return rv;
+}
+
+/* Says so if @link leads to another version than @image. */
+static void tell_version(const json_t *link, const json_t *image, const char *tense)
+{
+    const char *id = json_str_or(link, "image", "");
+    if (strcmp(id, json_str_or(image, "id", "")) != 0) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "tessera: link %s %s to the hidden version %s\n",
+                      json_str_or(link, "id", ""), tense, id);
+    }
 }
 
 /* The host may be unable to tell, as while Keystone is down. */
@@ -87,10 +124,9 @@ static const char *works_text(const json_t *link)
 int cmd_image_links(struct cli *cli)
 {
     static const char *const titles[] = {"ID", "USER", "EXPIRES", "WORKS", "FILE?"};
-    char path[LINK_PATH];
-    json_auto_t *links = json_array();
-    int rv = cli->argc == 1 ? find_links(cli, path) : CLI_USAGE;
-    if (rv != CLI_OK || (rv = images_read_pages(cli, path, "links", links)) != CLI_OK) {
+    json_auto_t *links = json_array(), *image = NULL;
+    int rv = cli->argc == 1 ? find_image(cli, LOOKUP_VERSIONS, &image) : CLI_USAGE;
+    if (rv != CLI_OK || (rv = read_links(cli, image, links)) != CLI_OK) {
         return rv;
     }
     if (cli->json) {
@@ -106,6 +142,9 @@ int cmd_image_links(struct cli *cli)
         table_row(t, cells);
     }
     table_print(t);
+    for (size_t i = 0; i < json_array_size(links); i++) {
+        tell_version(json_array_get(links, i), image, "leads");
+    }
     return CLI_OK;
 }
 
@@ -131,7 +170,7 @@ static int keep_named(json_t *links, const char *word)
 }
 
 struct unlinking {
-    char path[LINK_PATH];
+    json_t *image;
     bool all;
 };
 
@@ -139,7 +178,7 @@ static int select_links(struct change *c)
 {
     const struct unlinking *u = c->arg;
     json_auto_t *links = json_array();
-    int rv = images_read_pages(c->cli, u->path, "links", links);
+    int rv = read_links(c->cli, u->image, links);
     if (rv != CLI_OK) {
         return rv;
     }
@@ -161,10 +200,12 @@ static int revoke_link(struct change *c, json_t *link)
 {
     const struct unlinking *u = c->arg;
     char path[2 * LINK_PATH];
-    (void)snprintf(path, sizeof(path), "%s/%.64s", u->path, json_str_or(link, "id", ""));
+    (void)snprintf(path, sizeof(path), "/v1/images/%.64s/links/%.64s",
+                   json_str_or(link, "image", ""), json_str_or(link, "id", ""));
     int rv = change_call(c, "DELETE", path, NULL, NULL);
     if (rv == CLI_OK) {
         change_tell(c->cli, &c->subject);
+        tell_version(link, u->image, "led");
     }
     return rv;
 }
@@ -179,6 +220,16 @@ static void print_revoked(struct change *c)
     }
 }
 
+static bool has_links(struct cli *cli, const json_t *version, const void *arg)
+{
+    char path[LINK_PATH];
+    json_auto_t *page = NULL;
+    (void)arg;
+    links_path(version, path);
+    (void)connection_try(&cli->conn, "GET", path, NULL, &page);
+    return json_array_size(json_arr(page, "links")) > 0;
+}
+
 int cmd_image_unlink(struct cli *cli)
 {
     static const struct change_verb verb = {.done = "revoked",
@@ -186,8 +237,13 @@ int cmd_image_unlink(struct cli *cli)
                                             .select = select_links,
                                             .act = revoke_link,
                                             .finish = print_revoked};
-    struct unlinking u = {.all = cli_flag(cli, "--all")};
-    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &u};
-    int rv = cli->argc == (u.all ? 1 : 2) ? find_links(cli, u.path) : CLI_USAGE;
-    return rv == CLI_OK ? change_run(&c) : rv;
+    json_auto_t *image = NULL;
+    bool all = cli_flag(cli, "--all");
+    int rv = cli->argc == (all ? 1 : 2) ? find_image(cli, LOOKUP_TO_UNLINK, &image) : CLI_USAGE;
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = &(struct unlinking){image, all}};
+    if (rv != CLI_OK || (rv = change_run(&c)) != CLI_OK || versions_by_name(cli->argv[0], image)) {
+        return rv;
+    }
+    struct audience_change linked = {.state = "open through its links", .holds = has_links};
+    return audience_change_others(cli, image, false, &linked);
 }

@@ -2,10 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/image/audience.h"
 #include "cli/image/commands.h"
 #include "cli/image/image_change.h"
 #include "cli/image/images.h"
 #include "cli/image/project.h"
+#include "cli/image/versions.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
@@ -54,6 +56,19 @@ static int check_shareable(const json_t *image, const char *project)
     return CLI_REFUSED;
 }
 
+/* If the host does not tell, the project counts as a member, so that its removal is tried. */
+static bool has_member(struct cli *cli, const json_t *image, const void *project)
+{
+    char path[MEMBER_PATH];
+    member_path(json_str_or(image, "id", ""), project, path);
+    return audience_is_members(image) && connection_try(&cli->conn, "GET", path, NULL, NULL) != 404;
+}
+
+static bool is_closed_to(struct cli *cli, const json_t *image, const void *project)
+{
+    return !audience_is_everybody(image) && !has_member(cli, image, project);
+}
+
 static int share(struct change *c, json_t *image)
 {
     struct cli *cli = c->cli;
@@ -67,6 +82,11 @@ static int share(struct change *c, json_t *image)
                 *body = json_pack("{s:s}", "member", project);
     (void)snprintf(text, sizeof(text), "/v2/images/%.64s/members", id);
     rv = member == NULL ? change_call(c, "POST", text, body, &member) : CLI_OK;
+    if (rv == CLI_OK && versions_by_name(cli->argv[0], image)) {
+        struct audience_change closed = {
+            .state = "closed to that project", .holds = is_closed_to, .arg = project};
+        rv = audience_change_others(cli, image, true, &closed);
+    }
     if (rv == CLI_OK && cli->json) {
         print_json(member);
     } else if (rv == CLI_OK) {
@@ -85,19 +105,33 @@ int cmd_image_share(struct cli *cli)
     return rv == CLI_OK ? image_change_one(cli, "shared", share, NULL) : rv;
 }
 
+static int remove_member(struct cli *cli, const json_t *version, const void *project)
+{
+    char path[MEMBER_PATH];
+    member_path(json_str_or(version, "id", ""), project, path);
+    return audience_call(cli, version, "DELETE", path, NULL);
+}
+
+/* The API would say that the project is no member, although that is only suspended. */
+static int refuse_unshared(const json_t *image)
+{
+    (void)fprintf(stderr,
+                  "tessera: members cannot be removed while the image is %s. It keeps them, and "
+                  "they have access whenever its visibility is shared again\n",
+                  json_str_or(image, "visibility", ""));
+    return CLI_REFUSED;
+}
+
+/* A stock client may have removed the project from the listed version alone. So the name's other
+ * versions are closed whatever holds for @image. */
 static int unshare_from(struct change *c, json_t *image)
 {
     struct cli *cli = c->cli;
     char project[PROJECT_ID_TEXT], text[MEMBER_PATH];
     const char *id = json_str_or(image, "id", "");
-    const char *visibility = json_str_or(image, "visibility", "");
-    /* The API would say that the project is no member, although that is only suspended. */
-    if (strcmp(visibility, "shared") != 0) {
-        (void)fprintf(stderr,
-                      "tessera: members cannot be removed while the image is %s. It keeps them, "
-                      "and they have access whenever its visibility is shared again\n",
-                      visibility);
-        return CLI_REFUSED;
+    bool by_name = versions_by_name(cli->argv[0], image);
+    if (!by_name && !audience_is_members(image)) {
+        return refuse_unshared(image);
     }
     /* A member may be a deleted project, or any text that another client has sent. */
     json_auto_t *member = find_member(cli, id, cli->argv[1]);
@@ -106,8 +140,24 @@ static int unshare_from(struct change *c, json_t *image)
     if (rv != CLI_OK) {
         return rv;
     }
+    struct audience_change others = {.state = "shared with that project",
+                                     .holds = has_member,
+                                     .end = remove_member,
+                                     .arg = project};
+    bool is_member = member != NULL || has_member(cli, image, project);
     member_path(id, project, text);
-    rv = change_call(c, "DELETE", text, NULL, NULL);
+    if ((is_member && (rv = change_call(c, "DELETE", text, NULL, NULL)) != CLI_OK) ||
+        (rv = audience_change_others(cli, image, by_name, &others)) != CLI_OK) {
+        return rv;
+    }
+    /* A hidden image only stands for the name, which is closed now unless that one is open. */
+    bool stands_in = versions_state(image) != VERSIONS_LISTED && others.ended > 0;
+    if (audience_is_everybody(image) || (!audience_is_members(image) && !stands_in)) {
+        return refuse_unshared(image);
+    }
+    if (!is_member && others.ended == 0) { /* the host says that it is no member */
+        rv = change_call(c, "DELETE", text, NULL, NULL);
+    }
     (void)snprintf(text, sizeof(text), "is no longer shared with project %s", project);
     return rv == CLI_OK ? images_report(cli, id, text) : rv;
 }
@@ -115,7 +165,8 @@ static int unshare_from(struct change *c, json_t *image)
 int cmd_image_unshare(struct cli *cli)
 {
     int rv = cli->argc == 2 ? cli_connect_image(cli) : CLI_USAGE;
-    return rv == CLI_OK ? image_change_one(cli, "unshared", unshare_from, NULL) : rv;
+    return rv == CLI_OK ? image_change_for(cli, LOOKUP_TO_CLOSE, "unshared", unshare_from, NULL)
+                        : rv;
 }
 
 static int answer(struct cli *cli, const char *status, const char *done)

@@ -15,6 +15,7 @@
 #include "cli/image/nova_values.h"
 #include "cli/image/send.h"
 #include "cli/image/upload_run.h"
+#include "cli/image/version_notes.h"
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/confirm.h"
 #include "client/transfer/pieces.h"
@@ -106,6 +107,13 @@ static int check_replacement(struct cli *cli, const struct upload_options *o, js
     return rv == CLI_OK ? replace_check_first(cli, o->name, fields) : rv;
 }
 
+/* A disk in an archive may come with a description of its machine. This is known once the beginning
+ * of the disk has been found. */
+static bool is_plain_disk(const struct source *s)
+{
+    return s->disk == NULL && (s->unpacked == NULL || !unpacked_is_archive(s->unpacked));
+}
+
 /* Does all that comes before the image. *@format becomes that of a conversion's result. */
 static int prepare(struct cli *cli, const struct upload_options *o, struct source *s,
                    json_t *fields, const char **format)
@@ -117,6 +125,9 @@ static int prepare(struct cli *cli, const struct upload_options *o, struct sourc
         unpacked_rewrite_vmdk(s->unpacked, o->verified != NULL ? &o->verified->rewrite : NULL);
     }
     int rv = check_before_work(cli, o, s, fields);
+    if (rv == CLI_OK && o->replaces && is_plain_disk(s)) {
+        rv = replace_check_machine(cli, o, o->name, fields);
+    }
     bool converts = o->convert != NULL;
     if (rv != CLI_OK || (rv = source_check_sum(s, &cli->conn, converts)) != CLI_OK || !converts) {
         return rv;
@@ -288,7 +299,9 @@ int cmd_image_upload(struct cli *cli)
     appliance_step *step = from_url_is_web(o.source) ? from_url_import : upload_file;
     int rv = appliance_upload(cli, &o, fields, step, images);
     if (rv == CLI_OK && o.replaces) {
-        rv = replace_publish(cli, images);
+        rv = replace_publish(cli, &o, fields, images);
+    } else if (rv == CLI_OK) {
+        version_notes_second_match(cli, json_array_get(images, 0));
     }
     if (rv == CLI_OK) {
         new_images_print(cli, images);

@@ -147,7 +147,9 @@ const struct cli_command cli_image_commands[] = {
         .operands = "IMAGE",
         .group = CLI_GROUP_IMAGES,
         .help = "Change an image's name, properties or visibility",
-        .details = "IMAGE is a name, an ID, or the last or first six or more characters of an ID.",
+        .details = "IMAGE is a name, an ID, or the last or first six or more characters of an ID. "
+                   "With a name, a narrower visibility also closes its hidden versions, and "
+                   "--owner takes the earlier versions along.",
         .options = CLI_OPTIONS(
             CLI_VALUE("--name", "NAME", "Rename the image"),
             CLI_REPEATED("--property", "KEY=VALUE", "Set a property; can be repeated"),
@@ -170,6 +172,34 @@ const struct cli_command cli_image_commands[] = {
             CLI_EXAMPLES("tessera image set debian-13 --property os_distro=debian --tag stable",
                          "tessera image set app-1234 --name app --replace"),
         .run = cmd_image_set,
+    },
+    {
+        .name = "image versions",
+        .operands = "IMAGE",
+        .group = CLI_GROUP_IMAGES,
+        .help = "List the versions of a name",
+        .details = "The listed version comes first, and then the earlier ones, in the order in "
+                   "which rollbacks go to them. A withdrawn version was rolled back. An unmarked "
+                   "one was never published, or was hidden by hand.",
+        .examples = CLI_EXAMPLES("tessera image versions app"),
+        .run = cmd_image_versions,
+    },
+    {
+        .name = "image rollback",
+        .operands = "IMAGE",
+        .group = CLI_GROUP_IMAGES,
+        .help = "Go back to the last good version of a name",
+        .details = "IMAGE is the bad version. A name undoes its last publication, and an ID "
+                   "withdraws that version, so scripts should give the ID. A repeated command goes "
+                   "back no further. Unless you give a visibility, the earlier version becomes no "
+                   "more open than the listed one is.",
+        .options = CLI_OPTIONS(
+            CLI_FLAG("--public", "Show it to all projects (administrators only)"),
+            CLI_FLAG("--community", "Let all projects use it, without listing it for them"),
+            CLI_FLAG("--shared", "Show it to the members of the listed version"),
+            CLI_FLAG("--private", "Show it only to its own project")),
+        .examples = CLI_EXAMPLES("tessera image rollback app"),
+        .run = cmd_image_rollback,
     },
     {
         .name = "image unset",
@@ -195,7 +225,7 @@ const struct cli_command cli_image_commands[] = {
             FILTER_OPTIONS, CLI_FLAG("--all", "Include hidden and community images"),
             CLI_FLAG("--wrong-format", "Match images that no guest can boot"),
             CLI_VALUE("--sort", "KEYS", "Sort by these keys before the limit applies"),
-            CLI_VALUE("--keep", "N", "With --hidden: spare the newest N of each owner and name"),
+            CLI_VALUE("--keep", "N", "With --hidden: spare the last N good versions of a name"),
             REMOVAL_OPTIONS),
         .examples =
             CLI_EXAMPLES("tessera image delete debian-11 debian-12",
@@ -209,7 +239,8 @@ const struct cli_command cli_image_commands[] = {
         .group = CLI_GROUP_IMAGES,
         .help = "Bring deleted images back",
         .details = "This works while the cluster's setting delete_delay keeps them. An image comes "
-                   "back with its ID, properties and members, but without its links.",
+                   "back with its ID, properties and members, but without its links. Beside a "
+                   "listed version of its name it is hidden, and no more open than that one.",
         .examples = CLI_EXAMPLES("tessera image undelete debian-12"),
         .run = cmd_image_undelete,
     },
@@ -259,7 +290,8 @@ const struct cli_command cli_image_commands[] = {
         .operands = "IMAGE PROJECT",
         .group = CLI_GROUP_SHARING,
         .help = "Stop sharing an image with a project",
-        .details = "The links that the project has made to the image stop working.",
+        .details = "A name means all its versions, and an ID only that one. The links that the "
+                   "project has made to them stop working.",
         .examples =
             CLI_EXAMPLES("tessera image unshare debian-13 8a1f0c5e7b2d4e6f9a3c1b5d7e9f0a2c"),
         .run = cmd_image_unshare,
@@ -311,7 +343,8 @@ const struct cli_command cli_image_commands[] = {
         .operands = "IMAGE [LINK]",
         .group = CLI_GROUP_SHARING,
         .help = "Revoke links to an image",
-        .details = "LINK is the ID of a link, or its URL.",
+        .details = "LINK is the ID of a link, or its URL. The name of an image means all its "
+                   "versions, and its ID only that one.",
         .options =
             CLI_OPTIONS(CLI_FLAG("--all", "Revoke all links to the image that you can list")),
         .examples = CLI_EXAMPLES("tessera image unlink debian-13 5f3a9c0e12b47d68",
@@ -351,7 +384,8 @@ const struct cli_command cli_image_commands[] = {
         .details =
             "Over the local socket, the image keeps its owner. With a login, your project gets it. "
             "It becomes private if you may not publish images. An image that has the ID and its "
-            "data already stays as it is.",
+            "data already stays as it is. Beside a listed version of its name it is hidden, and no "
+            "more open than that one.",
         .options = CLI_OPTIONS(
             CLI_VALUE("--owner", "PROJECT", "Give the image to the project with this name or ID"),
             CLI_FLAG("--new-id", "Give the image a new ID")),

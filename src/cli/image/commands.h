@@ -2,7 +2,11 @@
 #ifndef CLI_IMAGE_COMMANDS_H
 #define CLI_IMAGE_COMMANDS_H
 
-#include "cli/cli.h"
+#include "cli/change.h"
+#include "cli/image/lookup.h"
+
+int image_change_for(struct cli *cli, enum lookup_purpose purpose, const char *done,
+                     int (*act)(struct change *c, json_t *image), void *arg);
 
 extern const struct cli_command cli_image_commands[];
 
@@ -13,6 +17,10 @@ int cmd_image_upload(struct cli *cli);
 int cmd_image_copy(struct cli *cli);
 int cmd_image_download(struct cli *cli);
 int cmd_image_set(struct cli *cli);
+/* `image set` with --replace, and with these @fields from its other options. */
+int cmd_image_set_replacing(struct cli *cli, const json_t *fields);
+int cmd_image_versions(struct cli *cli);
+int cmd_image_rollback(struct cli *cli);
 int cmd_image_unset(struct cli *cli);
 int cmd_image_delete(struct cli *cli);
 int cmd_image_undelete(struct cli *cli);

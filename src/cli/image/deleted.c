@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "cli/image/images.h"
-#include "cli/image/lookup.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -116,28 +115,40 @@ static void explain_mismatch(const char *word, const json_t *found)
     }
 }
 
-json_t *deleted_find(const struct cli *cli, const json_t *entries, const char *word)
+static bool is_among(const json_t *images, const json_t *image)
 {
-    json_auto_t *found = json_array(), *passed_over = json_array();
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        if (json_equal(json_array_get(images, i), image)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+json_t *deleted_find(struct cli *cli, const json_t *entries, const char *word)
+{
+    json_auto_t *namesakes = json_array(), *meant = json_array(), *found = json_array();
     for (size_t i = 0; i < json_array_size(entries); i++) {
-        json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
+        json_t *image = json_obj(json_array_get(entries, i), "image");
         if (strcmp(json_str_or(image, "id", ""), word) == 0) {
             return image;
         }
-        bool named = strcmp(json_str_or(image, "name", ""), word) == 0;
-        if (named && !lookup_is_callers(cli, image)) {
-            (void)json_array_append(passed_over, image);
-        } else if (named || has_id_part(image, word)) {
+        if (strcmp(json_str_or(image, "name", ""), word) == 0) {
+            (void)json_array_append(namesakes, image);
+        }
+    }
+    if (lookup_among(cli, LOOKUP_TO_CHANGE, namesakes, meant) != CLI_OK) {
+        return NULL;
+    }
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        json_t *entry = json_array_get(entries, i), *image = json_obj(entry, "image");
+        if (is_among(meant, image) || has_id_part(image, word)) {
             (void)json_array_append(found, entry);
         }
     }
-    if (json_array_size(found) == 1) {
-        return json_obj(json_array_get(found, 0), "image");
-    }
-    if (json_array_size(found) == 0 && json_array_size(passed_over) > 0) {
-        lookup_explain_passed_over(cli, word, passed_over);
-    } else {
+    if (json_array_size(found) != 1) {
         explain_mismatch(word, found);
+        return NULL;
     }
-    return NULL;
+    return json_obj(json_array_get(found, 0), "image");
 }

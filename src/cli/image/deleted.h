@@ -3,7 +3,7 @@
 #ifndef CLI_IMAGE_DELETED_H
 #define CLI_IMAGE_DELETED_H
 
-#include "cli/cli.h"
+#include "cli/image/lookup.h"
 
 /* Appends {image, deleted_at, purge_at} for each of them to @entries, the last deleted first. */
 int deleted_read_all(struct cli *cli, json_t *entries);
@@ -11,8 +11,8 @@ int deleted_read_all(struct cli *cli, json_t *entries);
 int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
                  void *arg);
 /* The image among @entries with this id, name, or start or end of an id. A name means only an image
- * that lookup_is_callers allows. Borrowed; NULL: the reason was printed. */
-json_t *deleted_find(const struct cli *cli, const json_t *entries, const char *word);
+ * that @purpose allows. Borrowed; NULL: the reason was printed. */
+json_t *deleted_find(struct cli *cli, const json_t *entries, const char *word);
 /* Whether the user sees one with this id. Prints nothing. */
 bool deleted_is_kept(struct cli *cli, const char *id);
 /* For how many seconds a deletion can be undone. 0: not at all, or nobody can say. */

@@ -58,6 +58,12 @@ const struct fault_words *faults_find(const json_t *faults, const json_t *image)
     return json_is_true(is_lost) ? &lost : &unavailable;
 }
 
+bool faults_is_lost(struct cli *cli, const json_t *image)
+{
+    json_auto_t *faults = faults_read(cli, json_str_or(image, "id", ""));
+    return faults_find(faults, image) == &lost;
+}
+
 void faults_mention_unnamed(const json_t *faults)
 {
     if (json_bool(faults, "more", false)) {

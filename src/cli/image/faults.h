@@ -14,6 +14,8 @@ struct fault_words {
 json_t *faults_read(struct cli *cli, const char *id);
 /* NULL: no fault of the image's data is known. */
 const struct fault_words *faults_find(const json_t *faults, const json_t *image);
+/* Asks whether the hosts know that the data of @image is lost. */
+bool faults_is_lost(struct cli *cli, const json_t *image);
 /* Says on standard error if the hosts could not name all images that have a fault. */
 void faults_mention_unnamed(const json_t *faults);
 

@@ -86,34 +86,37 @@ static bool take_minimum(struct cli *cli, const char *option, int64_t unit, json
     return json_set_int(fields, key, number) == 0;
 }
 
-static bool take_flags(struct cli *cli, json_t *fields)
+bool fields_take_visibility(struct cli *cli, json_t *fields)
 {
-    static const struct {
-        const char *flag, *key;
-        const char *text; /* the value; NULL: it is @truth */
-        bool truth;
-    } flags[] = {
-        {"--public", "visibility", "public", false},
-        {"--community", "visibility", "community", false},
-        {"--shared", "visibility", "shared", false},
-        {"--private", "visibility", "private", false},
-        {"--protected", "protected", NULL, true},
-        {"--unprotected", "protected", NULL, false},
-        {"--hidden", "os_hidden", NULL, true},
-        {"--unhidden", "os_hidden", NULL, false},
-    };
-    const char *last = "";
+    static const char *const flags[] = {"--public", "--community", "--shared", "--private"};
+    const char *last = NULL;
     for (size_t i = 0; i < array_len(flags); i++) {
-        if (!cli_flag(cli, flags[i].flag)) {
+        if (!cli_flag(cli, flags[i])) {
             continue;
         }
-        if (cli_excludes(json_object_get(fields, flags[i].key) != NULL, last, flags[i].flag)) {
+        if (cli_excludes(last != NULL, last, flags[i])) {
             return false;
         }
-        last = flags[i].flag;
-        (void)json_object_set_new(fields, flags[i].key,
-                                  flags[i].text != NULL ? json_string(flags[i].text)
-                                                        : json_boolean(flags[i].truth));
+        last = flags[i];
+        (void)json_set_str(fields, "visibility", last + strspn(last, "-"));
+    }
+    return true;
+}
+
+static bool take_switches(struct cli *cli, json_t *fields)
+{
+    static const struct {
+        const char *on, *off, *key;
+    } switches[] = {{"--protected", "--unprotected", "protected"},
+                    {"--hidden", "--unhidden", "os_hidden"}};
+    for (size_t i = 0; i < array_len(switches); i++) {
+        bool on = cli_flag(cli, switches[i].on), off = cli_flag(cli, switches[i].off);
+        if (cli_excludes(on && off, switches[i].on, switches[i].off)) {
+            return false;
+        }
+        if (on || off) {
+            (void)json_set_bool(fields, switches[i].key, on);
+        }
     }
     return true;
 }
@@ -121,11 +124,12 @@ static bool take_flags(struct cli *cli, json_t *fields)
 bool fields_take(struct cli *cli, json_t *fields)
 {
     json_auto_t *tags = json_array();
-    bool good =
-        take_text(cli, "--name", fields, "name") && take_text(cli, "--owner", fields, "owner") &&
-        fields_take_properties(cli, fields, NULL) && fields_take_all(cli, "--tag", tags) &&
-        take_minimum(cli, "--min-disk", 1 << 30, fields, "min_disk") &&
-        take_minimum(cli, "--min-ram", 1 << 20, fields, "min_ram") && take_flags(cli, fields);
+    bool good = take_text(cli, "--name", fields, "name") &&
+                take_text(cli, "--owner", fields, "owner") &&
+                fields_take_properties(cli, fields, NULL) && fields_take_all(cli, "--tag", tags) &&
+                take_minimum(cli, "--min-disk", 1 << 30, fields, "min_disk") &&
+                take_minimum(cli, "--min-ram", 1 << 20, fields, "min_ram") &&
+                fields_take_visibility(cli, fields) && take_switches(cli, fields);
     if (json_array_size(tags) > 0) {
         (void)json_object_set(fields, "tags", tags);
     }

@@ -7,6 +7,8 @@
 /* Takes the options out of the words, and sets the Image API's fields in @fields. Returns false,
  * with the reason printed, if a value is wrong. */
 bool fields_take(struct cli *cli, json_t *fields);
+/* The same for the four flags of the visibility. */
+bool fields_take_visibility(struct cli *cli, json_t *fields);
 /* The same for --property alone. The last value for a key counts, and *replaced_out (which may be
  * NULL) is set if it has replaced another one. */
 bool fields_take_properties(struct cli *cli, json_t *fields, bool *replaced_out);

@@ -154,6 +154,15 @@ int images_read(struct cli *cli, const char *word, json_t **image_out)
     return lookup_record(cli, LOOKUP_TO_READ, word, image_out);
 }
 
+json_t *images_try(struct cli *cli, const char *id)
+{
+    char path[128];
+    json_auto_t *image = NULL;
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
+    bool known = connection_try(&cli->conn, "GET", path, NULL, &image) == 200 && !cli->conn.stale;
+    return known ? json_incref(image) : NULL;
+}
+
 void images_tell(const json_t *image, const char *what)
 {
     (void)fputs("Image \"", stdout);

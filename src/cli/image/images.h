@@ -32,6 +32,9 @@ bool images_may_be_id_part(const char *word);
 bool images_may_be_id_end(const char *word);
 /* Reads the image with this id, name, or start or end of an id. */
 int images_read(struct cli *cli, const char *word, json_t **image_out);
+/* The record of the image @id, as a new reference. NULL: it is gone, or the host cannot say for
+ * certain how it is now. It prints nothing. */
+json_t *images_try(struct cli *cli, const char *id);
 /* Reports a change: prints the image with -o json, and otherwise `Image "NAME" @what.` */
 int images_report(struct cli *cli, const char *id, const char *what);
 /* Prints `Image "NAME" @what.` */

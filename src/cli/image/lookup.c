@@ -1,6 +1,5 @@
 #include "cli/image/lookup.h"
 
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +11,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_version.h"
 
 enum { MATCHES_SHOWN = 5 };
 
@@ -34,22 +34,6 @@ static bool is_id(struct cli *cli, const char *word, json_t **image_out)
 #define OFFERED "visibility=shared&member_status=all"
 #define COMMUNITY "visibility=community"
 #define VISIBLE "visibility=all&member_status=all"
-
-/* Adds the first images of the list @scope with that name. Hidden ones count if there is no other.
- */
-static int find_by_name(struct cli *cli, const char *scope, const char *word, json_t *found)
-{
-    char_auto_t *name = connection_encode(word);
-    int rv = CLI_OK;
-    for (int hidden = 0; hidden <= 1 && rv == CLI_OK && json_array_size(found) == 0; hidden++) {
-        json_auto_t *page = NULL;
-        json_auto_t *path = json_sprintf("/v2/images?%s&limit=%d&name=eq:%s%s", scope,
-                                         MATCHES_SHOWN + 1, name, hidden ? "&os_hidden=true" : "");
-        rv = cli_call(cli, "GET", json_string_value(path), NULL, &page);
-        (void)json_array_extend(found, json_arr(page, "images"));
-    }
-    return rv;
-}
 
 struct search {
     const char *part;
@@ -89,7 +73,9 @@ static void print_candidates(const json_t *images)
         const json_t *image = json_array_get(images, i);
         char_auto_t *name = print_safe_json(json_object_get(image, "name"), 0);
         char_auto_t *owner = print_safe(json_str(image, "owner"));
-        (void)fprintf(stderr, "  %s  %s, created %s, owner %s  %s\n", json_str_or(image, "id", ""),
+        (void)fprintf(stderr, "  %s  %s%s, created %s, owner %s  %s\n",
+                      json_str_or(image, "id", ""),
+                      json_bool(image, "os_hidden", false) ? "hidden, " : "",
                       json_str_or(image, "visibility", ""), json_str_or(image, "created_at", ""),
                       owner, name);
     }
@@ -111,24 +97,6 @@ static void explain_mismatch(const char *word, const json_t *found, size_t named
                                : "tessera: several images have %s as their name or in their ID:\n",
                   shown);
     print_candidates(found);
-}
-
-/* No listed image has the name, but community images may. An administrator looks after the images
- * of all projects, and only an administrator can make one without an owner: those are added to
- * @found. The others are added to @foreign. */
-static int find_unlisted(struct cli *cli, const char *word, json_t *found, json_t *foreign)
-{
-    json_auto_t *all = json_array();
-    int rv = find_by_name(cli, COMMUNITY, word, all);
-    /* A fixed token shows no roles, and may be a tenant's. */
-    bool is_admin =
-        cli->conn.socket != NULL || (cli->conn.login != NULL && directory_is_admin(cli));
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *image = json_array_get(all, i);
-        bool counts = is_admin || json_str(image, "owner") == NULL;
-        (void)json_array_append(counts ? found : foreign, image);
-    }
-    return rv;
 }
 
 /* Its owner chooses an image's id too, so even a part of an id may find a stranger's image. */
@@ -154,105 +122,256 @@ static int find_by_part(struct cli *cli, const char *word, json_t *found)
                             visit_by_part, &(struct search){word, found});
 }
 
-/* --- names in a verb that alters the image -------------------------------------------------- */
+/* --- who asks ------------------------------------------------------------------------------- */
 
-static const char *project_of_login(const struct cli *cli)
+/* A fixed token shows neither its project nor its roles, so the service is asked, once. If that
+ * fails, the token must not get the reach of the local socket. Glance lacks the call. */
+static const json_t *token_rights(const struct cli *cli)
 {
-    return json_str(json_obj(cli->conn.login, "project"), "id");
+    static json_t *rights;
+    if (rights == NULL) {
+        struct connection conn = cli->conn;
+        json_auto_t *answer = NULL;
+        int status = connection_try_checked(&conn, "GET", "/v1/rights", NULL, &answer);
+        bool lacks_call = status == 404 || status == 300;
+        rights = status == 200 && json_is_object(answer)
+                     ? json_incref(answer)
+                     : tsr_need(json_pack("{s:s*}", "project", lacks_call ? NULL : ""));
+    }
+    return rights;
 }
+
+const char *lookup_project(const struct cli *cli)
+{
+    if (cli->conn.socket != NULL) {
+        return NULL;
+    }
+    return cli->conn.login != NULL ? json_str_or(json_obj(cli->conn.login, "project"), "id", "")
+                                   : json_str(token_rights(cli), "project");
+}
+
+static bool is_admin(const struct cli *cli)
+{
+    bool has_fixed_token = cli->conn.socket == NULL && cli->conn.login == NULL;
+    return has_fixed_token ? json_bool(token_rights(cli), "admin", false) : directory_is_admin(cli);
+}
+
+/* --- what a name means ---------------------------------------------------------------------- */
+
+enum reach { REACH_SEEN, REACH_USED, REACH_OWN };
+enum hidden { HIDDEN_NEVER, HIDDEN_IF_ALONE, HIDDEN_STANDS_FOR_ALL };
+
+static const struct {
+    enum reach reach;
+    enum hidden hidden;
+} rules[] = {
+    [LOOKUP_TO_READ] = {REACH_SEEN, HIDDEN_IF_ALONE},
+    [LOOKUP_TO_ANSWER] = {REACH_SEEN, HIDDEN_IF_ALONE},
+    [LOOKUP_TO_OPEN] = {REACH_USED, HIDDEN_IF_ALONE},
+    [LOOKUP_TO_CHANGE] = {REACH_OWN, HIDDEN_IF_ALONE},
+    [LOOKUP_TO_PUBLISH] = {REACH_OWN, HIDDEN_NEVER},
+    [LOOKUP_TO_DELETE] = {REACH_OWN, HIDDEN_NEVER},
+    [LOOKUP_VERSIONS] = {REACH_SEEN, HIDDEN_STANDS_FOR_ALL},
+    [LOOKUP_TO_UNLINK] = {REACH_USED, HIDDEN_STANDS_FOR_ALL},
+    [LOOKUP_TO_CLOSE] = {REACH_OWN, HIDDEN_STANDS_FOR_ALL},
+};
 
 static bool has_visibility(const json_t *image, const char *visibility)
 {
     return strcmp(json_str_or(image, "visibility", ""), visibility) == 0;
 }
 
-bool lookup_is_callers(const struct cli *cli, const json_t *image)
+static bool is_hidden(const json_t *image)
 {
-    const char *own = project_of_login(cli), *owner = json_str(image, "owner");
+    return json_bool(image, "os_hidden", false);
+}
+
+static bool has_accepted(struct cli *cli, const char *project, const json_t *image)
+{
+    if (project[0] == '\0' || !has_visibility(image, "shared")) {
+        return false;
+    }
+    char_auto_t *encoded = connection_encode(project);
+    json_auto_t *member = NULL;
+    json_auto_t *path =
+        tsr_need(json_sprintf("/v2/images/%s/members/%s", json_str_or(image, "id", ""), encoded));
+    (void)connection_try(&cli->conn, "GET", json_string_value(path), NULL, &member);
+    return strcmp(json_str_or(member, "status", ""), "accepted") == 0;
+}
+
+bool lookup_reaches(struct cli *cli, enum lookup_purpose purpose, const json_t *image)
+{
+    enum reach reach = rules[purpose].reach;
+    if (reach == REACH_SEEN) {
+        return true;
+    }
+    const char *own = lookup_project(cli), *owner = json_str(image, "owner");
     if (own == NULL || (owner != NULL && strcmp(owner, own) == 0)) {
         return true;
     }
-    return directory_is_admin(cli) && (owner == NULL || has_visibility(image, "public"));
-}
-
-void lookup_explain_passed_over(const struct cli *cli, const char *word, const json_t *images)
-{
-    char_auto_t *shown = print_safe(word);
-    bool hidden = false;
-    for (size_t i = 0; i < json_array_size(images); i++) {
-        hidden = hidden || lookup_is_callers(cli, json_array_get(images, i));
+    if (!is_admin(cli)) {
+        return reach == REACH_USED;
     }
-    (void)fprintf(stderr,
-                  hidden ? "tessera: no listed image%s has the name \"%s\", and a hidden one is "
-                           "deleted only by its ID:\n"
-                         : "tessera: no image%s has the name \"%s\". To change one of another "
-                           "project, use its ID:\n",
-                  project_of_login(cli) != NULL ? " of your project" : "", shown);
-    print_candidates(images);
+    return owner == NULL || has_visibility(image, "public") ||
+           (reach == REACH_USED && has_accepted(cli, own, image));
 }
 
+/* The images that have one name, and the parts into which `choose` divides them. */
 struct namesakes {
-    json_t *found;       /* those of the best rank so far */
-    json_t *passed_over; /* those that the name cannot mean */
-    int rank;
+    json_t *usual;       /* those of the caller's lists */
+    json_t *unlisted;    /* the community images that these lists lack; may be NULL */
+    json_t *found;       /* those that the name means */
+    json_t *passed_over; /* those that need their id */
 };
 
-/* As in lists, a hidden image comes after the others, and a community image without an owner last.
- */
-static int visit_namesake(struct cli *cli, json_t *image, void *arg)
+static bool has_owner_of(const json_t *images, const json_t *image)
 {
-    struct namesakes *n = arg;
-    bool unlisted = has_visibility(image, "community") && json_str(image, "owner") == NULL;
-    int rank = 2 * unlisted + json_bool(image, "os_hidden", false);
-    if (!lookup_is_callers(cli, image)) {
-        (void)json_array_append(n->passed_over, image);
-        return CLI_OK;
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        if (strcmp(json_str_or(json_array_get(images, i), "owner", ""),
+                   json_str_or(image, "owner", "")) == 0) {
+            return true;
+        }
     }
-    if (rank < n->rank) {
-        n->rank = rank;
-        (void)json_array_clear(n->found);
-    }
-    if (rank == n->rank) {
-        (void)json_array_append(n->found, image);
-    }
-    return CLI_OK;
+    return false;
 }
 
-static int find_callers(struct cli *cli, const char *word, json_t *found, json_t *passed_over)
+/* No listed image has the name, but the @hidden ones do. */
+static void choose_hidden(enum hidden rule, json_t *hidden, const struct namesakes *n)
 {
-    char_auto_t *name = connection_encode(word);
-    json_auto_t *parameters = tsr_need(json_sprintf(VISIBLE "&name=eq:%s", name));
-    return images_walk_both(cli, json_string_value(parameters), visit_namesake,
-                            &(struct namesakes){found, passed_over, INT_MAX});
+    bool is_alone =
+        json_array_size(hidden) == 1 && image_version_published(json_array_get(hidden, 0)) == 0;
+    if (rule == HIDDEN_NEVER || (rule == HIDDEN_IF_ALONE && !is_alone)) {
+        (void)json_array_clear(n->passed_over);
+        (void)json_array_extend(n->passed_over, hidden);
+        return;
+    }
+    for (size_t i = 0; i < json_array_size(hidden); i++) {
+        if (!has_owner_of(n->found, json_array_get(hidden, i))) {
+            (void)json_array_append(n->found, json_array_get(hidden, i));
+        }
+    }
+}
+
+/* This alone decides what a name means. A stranger's community image never takes the name from a
+ * hidden image of the caller's lists, but the listed version of that hidden image does. */
+static void choose(struct cli *cli, enum lookup_purpose purpose, const struct namesakes *n)
+{
+    json_auto_t *hidden = tsr_need(json_array());
+    (void)json_array_clear(n->found);
+    (void)json_array_clear(n->passed_over);
+    for (size_t i = 0; i < json_array_size(n->usual); i++) {
+        json_t *image = json_array_get(n->usual, i);
+        json_t *part = is_hidden(image) ? hidden : n->found;
+        (void)json_array_append(lookup_reaches(cli, purpose, image) ? part : n->passed_over, image);
+    }
+    if (json_array_size(n->found) > 0) {
+        return;
+    }
+    bool has_hidden = json_array_size(hidden) > 0;
+    for (size_t i = 0; i < json_array_size(n->unlisted); i++) {
+        json_t *image = json_array_get(n->unlisted, i);
+        /* Only an administrator can make an image without an owner. */
+        bool trusted = json_str(image, "owner") == NULL || is_admin(cli);
+        if (!trusted || !lookup_reaches(cli, purpose, image)) {
+            (void)json_array_append(n->passed_over, image);
+        } else if (!has_hidden || has_owner_of(hidden, image)) {
+            (void)json_array_append(is_hidden(image) ? hidden : n->found, image);
+        }
+    }
+    if (json_array_size(n->found) == 0 && json_array_size(hidden) > 0) {
+        choose_hidden(rules[purpose].hidden, hidden, n);
+    }
+}
+
+static int refuse_passed_over(struct cli *cli, enum lookup_purpose purpose, const json_t *images)
+{
+    const json_t *first = json_array_get(images, 0);
+    char_auto_t *name = print_safe(json_str(first, "name"));
+    bool is_limited = rules[purpose].reach != REACH_SEEN && lookup_project(cli) != NULL;
+    (void)fprintf(stderr,
+                  is_hidden(first) && lookup_reaches(cli, purpose, first)
+                      ? "tessera: no listed image%s has the name \"%s\", and a hidden one needs "
+                        "its ID:\n"
+                      : "tessera: no image%s has the name \"%s\". For one of another project, use "
+                        "its ID:\n",
+                  is_limited ? " of your project" : "", name);
+    print_candidates(images);
+    return CLI_REFUSED;
+}
+
+static void tell_if_hidden(enum lookup_purpose purpose, const json_t *found)
+{
+    const json_t *image = json_array_get(found, 0);
+    if (json_array_size(found) == 1 && is_hidden(image)) {
+        (void)fprintf(stderr,
+                      rules[purpose].hidden == HIDDEN_STANDS_FOR_ALL
+                          ? "tessera: note that all images of this name are hidden, such as %s\n"
+                          : "tessera: note that this is the hidden image %s\n",
+                      json_str_or(image, "id", ""));
+    }
+}
+
+int lookup_among(struct cli *cli, enum lookup_purpose purpose, const json_t *namesakes,
+                 json_t *found)
+{
+    json_auto_t *usual = tsr_need(json_deep_copy(namesakes)), *others = tsr_need(json_array());
+    choose(cli, purpose, &(struct namesakes){usual, NULL, found, others});
+    tell_if_hidden(purpose, found);
+    return json_array_size(found) == 0 && json_array_size(others) > 0
+               ? refuse_passed_over(cli, purpose, others)
+               : CLI_OK;
 }
 
 /* --- the lookup ----------------------------------------------------------------------------- */
 
-struct matches {
-    json_t *found;
-    json_t *foreign;     /* community images of other projects, which have the name */
-    json_t *passed_over; /* images that have the name, but need their id for this purpose */
-};
-
-static int find_named(struct cli *cli, enum lookup_purpose purpose, const char *word,
-                      const struct matches *m)
+static int read_named(struct cli *cli, const char *scope, const char *word, bool hidden,
+                      json_t *images)
 {
-    bool alters = purpose == LOOKUP_TO_CHANGE || purpose == LOOKUP_TO_DELETE;
-    int rv;
-    if (alters && project_of_login(cli) != NULL) {
-        rv = find_callers(cli, word, m->found, m->passed_over);
-    } else {
-        rv = find_by_name(cli, purpose == LOOKUP_TO_ANSWER ? OFFERED : LISTED, word, m->found);
-        if (rv == CLI_OK && json_array_size(m->found) == 0 && purpose != LOOKUP_TO_ANSWER) {
-            rv = find_unlisted(cli, word, m->found, m->foreign);
+    char_auto_t *name = connection_encode(word);
+    json_auto_t *path = tsr_need(json_sprintf("/v2/images?%s&limit=1000&name=eq:%s%s", scope, name,
+                                              hidden ? "&os_hidden=true" : ""));
+    return images_read_pages(cli, json_string_value(path), "images", images);
+}
+
+static int read_unlisted(struct cli *cli, const char *word, const struct namesakes *n)
+{
+    int rv = read_named(cli, COMMUNITY, word, false, n->unlisted);
+    rv = rv == CLI_OK ? read_named(cli, COMMUNITY, word, true, n->unlisted) : rv;
+    for (size_t i = json_array_size(n->unlisted); i-- > 0;) {
+        if (has_image(n->usual, json_str_or(json_array_get(n->unlisted, i), "id", ""))) {
+            (void)json_array_remove(n->unlisted, i);
         }
     }
-    if (purpose == LOOKUP_TO_DELETE && json_bool(json_array_get(m->found, 0), "os_hidden", false)) {
-        (void)json_array_clear(m->passed_over);
-        (void)json_array_extend(m->passed_over, m->found);
-        (void)json_array_clear(m->found);
-    }
     return rv;
+}
+
+/* Most names have a listed image, which one request finds. */
+static int find_named(struct cli *cli, enum lookup_purpose purpose, const char *word,
+                      const struct namesakes *n)
+{
+    const char *scope = purpose == LOOKUP_TO_ANSWER ? OFFERED : LISTED;
+    enum lookup_purpose preferred = purpose == LOOKUP_VERSIONS ? LOOKUP_TO_UNLINK : purpose;
+    int rv = read_named(cli, scope, word, false, n->usual);
+    choose(cli, preferred, n);
+    if (rv != CLI_OK || json_array_size(n->found) > 0 ||
+        (rv = read_named(cli, scope, word, true, n->usual)) != CLI_OK ||
+        (purpose != LOOKUP_TO_ANSWER && (rv = read_unlisted(cli, word, n)) != CLI_OK)) {
+        return rv;
+    }
+    choose(cli, preferred, n);
+    if (json_array_size(n->found) == 0 && preferred != purpose) {
+        choose(cli, purpose, n);
+    }
+    tell_if_hidden(purpose, n->found);
+    return CLI_OK;
+}
+
+/* Whether the name has only found community images of strangers, in a verb that changes nothing. */
+static bool is_of_strangers(enum lookup_purpose purpose, const struct namesakes *n)
+{
+    const json_t *first = json_array_get(n->passed_over, 0);
+    return rules[purpose].reach != REACH_OWN && json_array_size(n->usual) == 0 &&
+           json_str(first, "owner") != NULL;
 }
 
 /* An image may be called like the id of another one, say of the one that it was copied from. So an
@@ -265,12 +384,14 @@ static int find(struct cli *cli, enum lookup_purpose purpose, const char *word,
         (void)str_copy(id_out, CLI_IMAGE_ID, word);
         return CLI_OK;
     }
-    json_auto_t *found = json_array(), *foreign = json_array(), *passed_over = json_array();
-    int rv = find_named(cli, purpose, word, &(struct matches){found, foreign, passed_over});
+    json_auto_t *usual = tsr_need(json_array()), *unlisted = tsr_need(json_array());
+    json_auto_t *found = tsr_need(json_array()), *passed_over = tsr_need(json_array());
+    const struct namesakes n = {usual, unlisted, found, passed_over};
+    int rv = find_named(cli, purpose, word, &n);
     size_t named = json_array_size(found);
-    if (rv == CLI_OK && named == 0 && json_array_size(passed_over) > 0) {
-        lookup_explain_passed_over(cli, word, passed_over);
-        return CLI_REFUSED;
+    if (rv == CLI_OK && named == 0 && json_array_size(passed_over) > 0 &&
+        !is_of_strangers(purpose, &n)) {
+        return refuse_passed_over(cli, purpose, passed_over);
     }
     if (rv == CLI_OK && (named == 0 || purpose == LOOKUP_TO_DELETE) &&
         images_may_be_id_part(word)) {
@@ -282,11 +403,11 @@ static int find(struct cli *cli, enum lookup_purpose purpose, const char *word,
     size_t count = json_array_size(found);
     if (count > 1 || (count == 0 && !uuid_valid(word))) {
         explain_mismatch(word, found, named);
-        if (count == 0 && json_array_size(foreign) > 0) {
+        if (count == 0 && json_array_size(passed_over) > 0) {
             (void)fputs("Other projects have community images of that name. If you trust the "
                         "owner of one, use its ID:\n",
                         stderr);
-            print_candidates(foreign);
+            print_candidates(passed_over);
         }
         return CLI_REFUSED;
     }

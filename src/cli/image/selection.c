@@ -95,16 +95,19 @@ static bool is_of_others(const struct cli *cli, const json_t *image)
 }
 
 /* A tenant's list also has the public images of others. A policy file may let a tenant delete such
- * images, but a filter takes them only if --owner names their project. */
-static bool is_foreign(const struct cli *cli, const struct filter *f, const json_t *image)
+ * images, but a filter takes them only if --owner names their project. Without that option, --name
+ * reaches no further than a name as an operand. */
+static bool is_foreign(struct cli *cli, const struct filter *f, const json_t *image)
 {
-    return is_of_others(cli, image) && json_str(f->fields, "owner") == NULL;
+    bool by_name = json_str(f->fields, "name") != NULL;
+    return json_str(f->fields, "owner") == NULL &&
+           (is_of_others(cli, image) || (by_name && !lookup_reaches(cli, LOOKUP_TO_DELETE, image)));
 }
 
 #define FOREIGN "it belongs to another project"
 
 /* NULL: its record shows no reason. */
-static const char *why_left_out(const struct cli *cli, const struct filter *f, const json_t *image)
+static const char *why_left_out(struct cli *cli, const struct filter *f, const json_t *image)
 {
     if (is_foreign(cli, f, image)) {
         return FOREIGN;

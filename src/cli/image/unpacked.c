@@ -84,6 +84,11 @@ json_t *unpacked_properties(const struct unpacked *u, const json_t *given)
     return unpack_properties(u->unpack, given);
 }
 
+bool unpacked_is_archive(const struct unpacked *u)
+{
+    return unpack_is_archive(u->unpack);
+}
+
 int64_t unpacked_size(const struct unpacked *u)
 {
     return unpack_size(u->unpack);

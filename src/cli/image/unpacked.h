@@ -28,6 +28,8 @@ int unpacked_find_disk(struct unpacked *u, struct err *err);
 long unpacked_read(struct unpacked *u, void *data, size_t size, struct err *err);
 /* See unpack_properties. */
 json_t *unpacked_properties(const struct unpacked *u, const json_t *given);
+/* See unpack_is_archive. */
+bool unpacked_is_archive(const struct unpacked *u);
 /* See unpack_size. */
 int64_t unpacked_size(const struct unpacked *u);
 /* After the upload: corrects the @early result of unpacked_properties, with which the image was

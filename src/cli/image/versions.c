@@ -1,105 +1,204 @@
 #include "cli/image/versions.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#include "cli/terminal/table.h"
+#include "cli/image/images.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
+#include "tessera/client/metadata.h"
 #include "tessera/model/image_status.h"
+#include "tessera/model/image_version.h"
+
+enum version_state versions_state(const json_t *image)
+{
+    if (!json_bool(image, "os_hidden", false)) {
+        return VERSIONS_LISTED;
+    }
+    if (image_version_is(image, VERSION_EARLIER)) {
+        return VERSIONS_EARLIER;
+    }
+    return image_version_is(image, VERSION_WITHDRAWN) ? VERSIONS_WITHDRAWN : VERSIONS_UNMARKED;
+}
+
+bool versions_by_name(const char *word, const json_t *image)
+{
+    return strcmp(word, json_str_or(image, "name", "")) == 0 &&
+           strcmp(word, json_str_or(image, "id", "")) != 0;
+}
+
+bool versions_have_history(const json_t *versions)
+{
+    for (size_t n = 0; n < json_array_size(versions); n++) {
+        if (image_version_published(json_array_get(versions, n)) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* What users of an image get from it, apart from its data. */
+static json_t *description_of(const json_t *image, bool wholly)
+{
+    json_t *description = metadata_of(image, NULL);
+    (void)json_object_del(description, "os_hidden");
+    (void)json_object_del(description, "protected");
+    image_version_forget(description);
+    if (!wholly) {
+        (void)json_object_del(description, "tags");
+        (void)json_object_del(description, "visibility");
+    }
+    return description;
+}
+
+/* Only the hashes that the hosts have computed show that the data is the same. */
+bool versions_are_equal(const json_t *a, const json_t *b, bool wholly)
+{
+    const char *hash = json_str_or(a, "os_hash_value", "");
+    json_auto_t *first = description_of(a, wholly), *second = description_of(b, wholly);
+    return hash[0] != '\0' && strcmp(hash, json_str_or(b, "os_hash_value", "")) == 0 &&
+           json_equal(first, second);
+}
+
+/* --- the order -------------------------------------------------------------------------------- */
+
+/* When it was published, or else when it was created. */
+static int64_t time_of(const json_t *image)
+{
+    int64_t us = image_version_published(image);
+    if (us == 0) {
+        (void)time_parse(json_str_or(image, "created_at", ""), &us);
+    }
+    return us;
+}
+
+struct ranked {
+    json_t *image;
+    enum version_state state;
+    int64_t time;
+    size_t place;
+};
+
+static int compare_ranked(const void *first, const void *second)
+{
+    const struct ranked *a = first, *b = second;
+    if (a->state != b->state) {
+        return a->state < b->state ? -1 : 1;
+    }
+    if (a->time != b->time) {
+        return a->time > b->time ? -1 : 1;
+    }
+    return (a->place > b->place) - (a->place < b->place);
+}
+
+/* A new array. Equal ones keep their order. */
+static json_t *in_order(const json_t *images)
+{
+    size_t count = json_array_size(images);
+    struct ranked *all = tsr_need(calloc(count + 1, sizeof(*all)));
+    json_t *out = tsr_need(json_array());
+    for (size_t n = 0; n < count; n++) {
+        json_t *image = json_array_get(images, n);
+        all[n] = (struct ranked){image, versions_state(image), time_of(image), n};
+    }
+    qsort(all, count, sizeof(*all), compare_ranked);
+    for (size_t n = 0; n < count; n++) {
+        (void)json_array_append(out, all[n].image);
+    }
+    free(all);
+    return out;
+}
+
+/* --- reading ---------------------------------------------------------------------------------- */
+
+/* Adds the @hidden or the listed versions of @image to the object @by_id. */
+static int read_part(struct cli *cli, const json_t *image, bool hidden, json_t *by_id)
+{
+    const char *name = json_str_or(image, "name", ""), *owner = json_str_or(image, "owner", "");
+    char_auto_t *encoded_name = connection_encode(name), *encoded_owner = connection_encode(owner);
+    json_auto_t *found = tsr_need(json_array());
+    json_auto_t *path = tsr_need(json_sprintf(
+        "/v2/images?visibility=all&member_status=all&limit=1000&name=eq:%s%s%s%s", encoded_name,
+        owner[0] != '\0' ? "&owner=" : "", encoded_owner, hidden ? "&os_hidden=true" : ""));
+    int rv =
+        name[0] != '\0' ? images_read_pages(cli, json_string_value(path), "images", found) : CLI_OK;
+    for (size_t n = 0; n < json_array_size(found); n++) {
+        json_t *other = json_array_get(found, n);
+        if (strcmp(json_str_or(other, "owner", ""), owner) == 0) { /* no filter says "none" */
+            (void)json_object_set(by_id, json_str_or(other, "id", ""), other);
+        }
+    }
+    return rv;
+}
+
+/* A switch between the first two lists keeps its winner out of both, but shows its loser as hidden.
+ */
+int versions_read(struct cli *cli, const json_t *image, json_t **versions_out)
+{
+    json_auto_t *by_id = tsr_need(json_object()), *hidden = tsr_need(json_object());
+    int rv = read_part(cli, image, false, by_id);
+    if (rv != CLI_OK || (rv = read_part(cli, image, true, hidden)) != CLI_OK) {
+        return rv;
+    }
+    (void)json_object_update(by_id, hidden);
+    if (json_object_size(hidden) > 0 && (rv = read_part(cli, image, false, by_id)) != CLI_OK) {
+        return rv;
+    }
+    json_auto_t *versions = images_values(by_id);
+    *versions_out = in_order(versions);
+    return CLI_OK;
+}
+
+int versions_read_listed(struct cli *cli, const json_t *image, json_t **listed_out)
+{
+    json_auto_t *by_id = tsr_need(json_object());
+    int rv = read_part(cli, image, false, by_id);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    (void)json_object_del(by_id, json_str_or(image, "id", ""));
+    json_auto_t *listed = images_values(by_id);
+    *listed_out = in_order(listed);
+    return CLI_OK;
+}
+
+/* --- sparing ---------------------------------------------------------------------------------- */
+
+/* Whether @image was never published, and is newer than the last earlier version. @best is the
+ * first of its name, or NULL. The time of a creation has only whole seconds. */
+static bool awaits_publication(const json_t *image, const json_t *best)
+{
+    int64_t last = image_version_published(best);
+    return image_version_is(best, VERSION_EARLIER) && image_version_published(image) == 0 &&
+           versions_state(image) == VERSIONS_UNMARKED && time_of(image) >= last - last % 1000000;
+}
 
 void versions_spare(json_t *images, int64_t keep)
 {
-    json_auto_t *counts = tsr_need(json_object()), *surplus = tsr_need(json_array());
-    for (size_t n = 0; n < json_array_size(images); n++) {
-        json_t *image = json_array_get(images, n);
+    json_auto_t *ranked = in_order(images), *surplus = tsr_need(json_object());
+    json_auto_t *counts = tsr_need(json_object()), *best = tsr_need(json_object());
+    for (size_t n = 0; n < json_array_size(ranked); n++) {
+        json_t *image = json_array_get(ranked, n);
         const char *name = json_str_or(image, "name", ""), *owner = json_str_or(image, "owner", "");
-        if (name[0] == '\0' || !image_status_in(image, IMAGE_ACTIVE)) {
+        json_auto_t *text = tsr_need(json_sprintf("%zu %s%s", strlen(owner), owner, name));
+        const char *key = json_string_value(text);
+        if (name[0] == '\0' || !image_status_in(image, IMAGE_ACTIVE) ||
+            awaits_publication(image, json_obj(best, key))) {
             continue;
         }
-        json_auto_t *key = tsr_need(json_sprintf("%zu %s%s", strlen(owner), owner, name));
-        int64_t newer = json_int(counts, json_string_value(key), 0);
-        (void)json_set_int(counts, json_string_value(key), newer + 1);
-        if (newer >= keep) {
-            (void)json_array_append(surplus, image);
+        int64_t better = json_int(counts, key, 0);
+        (void)json_set_int(counts, key, better + 1);
+        if (better == 0) {
+            (void)json_object_set(best, key, image);
+        }
+        if (better >= keep) {
+            (void)json_set_bool(surplus, json_str_or(image, "id", ""), true);
         }
     }
-    (void)json_array_clear(images);
-    (void)json_array_extend(images, surplus);
-}
-
-/* --- notes ------------------------------------------------------------------------------------ */
-
-/* The newest images with the name of @image, which are hidden if that is. A new reference. */
-static json_t *read_namesakes(struct cli *cli, const json_t *image)
-{
-    char_auto_t *name = connection_encode(json_str_or(image, "name", ""));
-    json_auto_t *page = NULL;
-    json_auto_t *path =
-        tsr_need(json_sprintf("/v2/images?visibility=all&limit=1000&name=eq:%s%s", name,
-                              json_bool(image, "os_hidden", false) ? "&os_hidden=true" : ""));
-    (void)connection_try(&cli->conn, "GET", json_string_value(path), NULL, &page);
-    return json_incref(json_arr(page, "images"));
-}
-
-static bool have_same(const json_t *a, const json_t *b, const char *key)
-{
-    return strcmp(json_str_or(a, key, ""), json_str_or(b, key, "")) == 0;
-}
-
-static bool is_public(const json_t *image)
-{
-    return strcmp(json_str_or(image, "visibility", ""), "public") == 0;
-}
-
-void versions_tell_rivals(struct cli *cli, const json_t *image)
-{
-    /* Over the local socket, it is easy to forget --owner. */
-    bool forgot_owner = json_str(image, "owner") == NULL && !is_public(image);
-    json_auto_t *namesakes = forgot_owner || is_public(image) ? read_namesakes(cli, image) : NULL;
-    for (size_t n = 0; n < json_array_size(namesakes); n++) {
-        const json_t *other = json_array_get(namesakes, n);
-        if (!have_same(image, other, "owner") && (forgot_owner || is_public(other))) {
-            char_auto_t *owner = print_safe(json_str(other, "owner"));
-            (void)fprintf(stderr,
-                          "tessera: warning: image %s has this name too, and stays listed, because "
-                          "it belongs to project %s\n",
-                          json_str_or(other, "id", ""), owner);
+    for (size_t n = json_array_size(images); n-- > 0;) {
+        if (json_object_get(surplus, json_str_or(json_array_get(images, n), "id", "")) == NULL) {
+            (void)json_array_remove(images, n);
         }
     }
-}
-
-/* Whether the owner of one of the two finds both by their name. */
-static bool compete(const json_t *a, const json_t *b)
-{
-    bool hidden = json_bool(a, "os_hidden", false);
-    return have_same(a, b, "owner") || (!hidden && (is_public(a) || is_public(b)));
-}
-
-void versions_tell_newest(struct cli *cli, const json_t *image)
-{
-    const char *id = json_str_or(image, "id", ""), *outdone = NULL;
-    bool named = json_str_or(image, "name", "")[0] != '\0', passed = false;
-    json_auto_t *namesakes = named ? read_namesakes(cli, image) : NULL;
-    for (size_t n = 0; n < json_array_size(namesakes) && outdone == NULL; n++) {
-        const json_t *other = json_array_get(namesakes, n);
-        if (have_same(image, other, "id")) {
-            passed = true;
-        } else if (compete(image, other)) {
-            outdone = json_str_or(other, "id", "");
-        }
-    }
-    if (!passed || outdone == NULL) {
-        return;
-    }
-    if (json_bool(image, "os_hidden", false)) {
-        (void)fputs("tessera: note that an imported image counts as newly created, so --keep takes "
-                    "this one for the newest hidden version of its name\n",
-                    stderr);
-        return;
-    }
-    (void)fprintf(stderr,
-                  "tessera: warning: an imported image counts as newly created, so this is now the "
-                  "newest of its name. Clients that ask for the most recent one get it in place of "
-                  "%s. If it is an old version, run `tessera image set %s --hidden`\n",
-                  outdone, id);
 }

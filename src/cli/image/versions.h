@@ -1,20 +1,29 @@
 /* The versions of an image are the images with one owner and one name. Only the current one should
- * be listed, and the others hidden. */
+ * be listed, and the others hidden. Their history is in model/image_version.h. */
 #ifndef CLI_IMAGE_VERSIONS_H
 #define CLI_IMAGE_VERSIONS_H
 
 #include "cli/cli.h"
 
-/* Takes the first @keep active versions of each image out of @images, which has the newest first.
- * It also takes out what is no version to go back to, such as a running upload. */
+/* In the order in which versions are listed and spared. */
+enum version_state { VERSIONS_LISTED, VERSIONS_EARLIER, VERSIONS_UNMARKED, VERSIONS_WITHDRAWN };
+enum version_state versions_state(const json_t *image);
+
+/* Whether the user has typed the name of @image, and so means the name and not this one version. */
+bool versions_by_name(const char *word, const json_t *image);
+/* Reads all images with the name and the owner of @image, in the order of their states, and within
+ * a state from the latest on. Returns an exit code, and prints why it failed. */
+int versions_read(struct cli *cli, const json_t *image, json_t **versions_out);
+/* The same for the listed ones other than @image. */
+int versions_read_listed(struct cli *cli, const json_t *image, json_t **listed_out);
+/* Whether one of the @versions has a history. */
+bool versions_have_history(const json_t *versions);
+/* Whether both have the same data and properties. With @wholly, the tags and the visibility count
+ * too. */
+bool versions_are_equal(const json_t *a, const json_t *b, bool wholly);
+
+/* Takes the first @keep active versions of each name out of @images, in the order of versions_read.
+ * It also takes out what may be about to be published, such as a running upload. */
 void versions_spare(json_t *images, int64_t keep);
-
-/* These print a note if there is cause for it, and nothing if the host does not answer. */
-
-/* Names the images of other owners that a switch to @image has left listed, if the user has
- * probably meant to replace them. */
-void versions_tell_rivals(struct cli *cli, const json_t *image);
-/* Says that the imported @image has become the newest of its name, however old its data is. */
-void versions_tell_newest(struct cli *cli, const json_t *image);
 
 #endif

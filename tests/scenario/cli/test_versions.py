@@ -13,44 +13,18 @@ import threading
 import lib
 from lib import manual, questions, remedy, samples
 from lib.gated_command import Command
+from lib.named_site import DISK, NamedSite
 from lib.request_gate import RequestGate
-from lib.tenant_shell import Shell, Vendor
+from lib.tenant_shell import Vendor
 from lib.vsphere_export import Export
 
 PAGE = "versions.md"
 
 
-class Site:
+class Site(NamedSite):
     def __init__(self, cluster, results):
-        self.cluster, self.results = cluster, results
-        self.socket = cluster.host("host1")["admin_socket"]
-        self.root = Shell(cluster, results, {"TESSERA_SOCKET": self.socket})
-        self.root("echo secret > secret")
-        self.web, self.other = (self.tenant(name) for name in ("web", "other"))
-        self.client = lib.Client(cluster, "host1", "admin")
+        super().__init__(cluster, results)
         self.gate = RequestGate(os.path.join(cluster.dir, "requests"), self.socket)
-
-    def tenant(self, name):
-        project = json.loads(self.root(f"tessera project create {name} --json"))["id"]
-        self.root(f"tessera user create {name} --project {name} --password-file secret")
-        shell = Shell(self.cluster, self.results, {**self.cluster.rc("admin"), "OS_USERNAME": name, "OS_PASSWORD": "secret", "OS_PROJECT_NAME": name})
-        shell.project = project
-        return shell
-
-    def build(self, file="app.qcow2", size=lib.MIB):
-        (self.root.home / file).write_bytes(samples.raw_disk()[:512] + os.urandom(size - 512))
-
-    def add(self, name, data=b"data", **fields):
-        image = self.client.create(name, **{"owner": self.web.project, **fields}).json()["id"]
-        assert data is None or self.client.upload(image, data).status == 204
-        return image
-
-    def named(self, name, hidden=False):
-        """The newest first."""
-        return [image["id"] for image in self.client.call("GET", f"/v2/images?visibility=all&name={name}&os_hidden={hidden}").json()["images"]]
-
-    def versions(self, name):
-        return self.named(name), self.named(name, hidden=True)
 
     def start(self, *words):
         return subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", self.gate.path, *words], cwd=self.root.home, stdin=subprocess.DEVNULL,
@@ -68,28 +42,53 @@ class Site:
         return shown.decode()
 
 
-def recipe(site, results):
-    def types(heading, **values):
-        lines = manual.sections(PAGE)[heading]
-        return [site.web(shlex.join(step.words(values))).strip() for step in manual.steps(line for line in lines if line.startswith("    "))]
+def types(shell, heading, **values):
+    lines = manual.sections(PAGE)[heading]
+    return [shell(shlex.join(step.words(values))).strip() for step in manual.steps(line for line in lines if line.startswith("    "))]
+
+
+def follow_recipe(site, results, shell, name, publish):
+    """Each step is typed twice, and the last job also starts again when it has published. Returns the builds, the newest first."""
+    def twice(heading, **more):
+        values = {"app": name, "app-1234": f"{name}-1234", "web": shell.project, **more}
+        printed, once = types(shell, heading, **values), site.versions(name)
+        types(shell, heading, **values)
+        results.equal(f"{name}: a repeated `{heading}` changes nothing", site.versions(name), once)
+        return printed
 
     builds = []
-    for _ in range(5):
-        site.build()
-        builds = types("Build") + builds
-        types("Publish")
-    results.equal("the name has the last build, and the others are hidden", site.versions("app"), (builds[:1], builds[1:]))
+    for number in range(6):
+        if number < 5:
+            site.build()
+        builds = twice("Build") + builds
+        results.equal("the build's name has one match, which no other project reads",
+                      (site.named(f"{name}-1234"), site.reads(site.other, builds[0])), (builds[:1], False))
+        twice(publish)
+    results.equal("the name has the last build, and the others are hidden", site.versions(name), (builds[:1], builds[1:]))
+    table = twice("Roll back", ID=builds[0])[0]
+    results.equal("the table has the newest first", [row.split()[0] for row in table.splitlines()[1:]], builds)
+    results.equal("the rollback leaves both copies of the bad build behind", site.named(name), [builds[2]])
+    twice("Clean up")
+    results.equal("the listed version and the three earlier ones stay", site.versions(name), ([builds[2]], builds[3:]))
+    return builds
+
+
+def recipe(site, results):
+    follow_recipe(site, results, site.web, "app", "Publish")
     site.add("debian-13", owner=site.other.project, visibility="public")
     site.build()
-    new, base = types("Publish in one command")
+    new, base = types(site.web, "Publish in one command")
     results.equal("an upload and a copy take their names", (site.named("app"), site.named("base")), ([new], [base]))
-    results.equal("a repeated job keeps the ids", types("Publish in one command"), [new, base])
-    results.equal("and leaves no hidden twins", (site.named("app", hidden=True), site.named("base", hidden=True)), (builds, []))
-    listed = types("Roll back", ID=builds[-1])[0]
-    results.equal("the list has the newest first", [row.split()[0] for row in listed.splitlines()[1:]], [new, *builds])
-    results.equal("the rollback lists the old version", site.named("app"), builds[-1:])
-    types("Clean up")
-    results.equal("the listed version and the newest three hidden ones stay", site.versions("app"), (builds[-1:], [new, *builds[:2]]))
+    before = site.versions("app")
+    results.equal("a repeated job keeps the ids", types(site.web, "Publish in one command"), [new, base])
+    results.equal("and leaves no hidden twins", (site.versions("app"), site.named("base", hidden=True)), (before, []))
+
+
+def public_recipe(site, results):
+    builds = follow_recipe(site, results, site.admin, "open", "Publish for all projects")[2:]
+    results.equal("another project finds the good version by the name", site.other.fields("open", "id"), builds[:1])
+    types(site.admin, "Close a name", app="open")
+    results.equal("and reads none once the name is closed", [image for image in builds if site.reads(site.other, image)], [])
 
 
 def telling_apart(site, results):
@@ -110,7 +109,7 @@ def equal_versions(site, results):
     first = site.web(upload).strip()
     site.web(f"tessera image set {first} --protected")
     results.equal("protection does not make a version differ", json.loads(site.web(f"{upload} --json"))["id"], first)
-    for options in ("--tag new", "--property hw_disk_bus=scsi", "--min-ram 1G", "--community"):
+    for options in ("--tag new", "--property hw_rng_model=virtio", "--min-ram 1G", "--community"):
         before = site.web(upload).strip()
         results.check(f"{options} makes a new version", site.web(f"{upload} {options}").strip() != before)
     site.web("tessera image set twin --shared")
@@ -184,7 +183,7 @@ def killed_jobs(site, results):
 
 def late_refusal(site, results):
     old = site.add("late")
-    site.gate.at("GET /v1/image-replacement", lambda: site.root(f"tessera image set {old} --public"))
+    site.gate.at("POST /v2/images ", lambda: site.root(f"tessera image set {old} --public"))
     with site.start("image", "upload", "app.qcow2", "--name", "late", "--owner", "web", "--replace") as job:
         output, said = job.communicate(timeout=120)
     listed, new = site.versions("late")
@@ -209,7 +208,7 @@ def repeated_requests(site, results):
 
 
 def keeping(site, results):
-    def hidden(name, data=b"data", **fields):
+    def hidden(name, data=DISK, **fields):
         return site.add(name, data, os_hidden=True, tags=["keep"], **fields)
 
     oldest, middle, newest = (hidden("kept") for _ in range(3))
@@ -239,7 +238,7 @@ def body(vendor, cluster, results):
     site = Site(cluster, results)
     vendor.RequestHandlerClass = functools.partial(Vendor, directory=site.root.home)
     with site.client:
-        for story in (recipe, telling_apart, equal_versions, members, killed_jobs, late_refusal, repeated_requests, keeping, imports):
+        for story in (recipe, public_recipe, telling_apart, equal_versions, members, killed_jobs, late_refusal, repeated_requests, keeping, imports):
             results.note(story.__name__)
             story(site, results)
         for story in (refusals, exports):

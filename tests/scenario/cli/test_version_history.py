@@ -1,0 +1,322 @@
+"""A name has one audience and a history: what the command's verbs do where they meet its versions."""
+import functools
+import gzip
+import http.server
+import json
+import os
+import struct
+import tarfile
+import threading
+
+import lib
+from lib import lost_chunks
+from lib.named_site import NamedSite
+from lib.request_gate import RequestGate
+from lib.tenant_shell import Shell, Vendor
+from lib.vsphere_export import Export
+
+
+def publish(site, name, count, **fields):
+    return [site.publish(name, **fields) for _ in range(count)]
+
+
+def share(site, image):
+    assert site.client.call("POST", f"/v2/images/{image}/members", {"member": site.other.project}).status == 200
+
+
+def readable(site, images):
+    return [image for image in images if site.reads(site.other, image)]
+
+
+def says(results, what, done, *words, code=0):
+    good = done.returncode == code and all(word in done.stderr for word in words)
+    results.check(what, good, "" if good else str(done))
+
+
+def interfering(site, request, action):
+    """A shell on the local socket, in which @action runs before the command gets its answer to @request."""
+    gate = RequestGate(os.path.join(site.cluster.dir, lib.new_id()[-8:]), site.socket)
+    gate.at(request, lambda: action() or True)
+    return Shell(site.cluster, site.results, {"TESSERA_SOCKET": gate.path})
+
+
+# --- the audience ---
+
+def unsharing(site, results):
+    first = site.publish("shared")
+    share(site, first)
+    second, third = publish(site, "shared", 2)
+    done = site.web.run(f"tessera image unshare {third} {site.other.project}")
+    says(results, "an id closes one version, and names the open ones", done, f"{first} stays", f"{second} stays")
+    results.equal("which the project still reads", readable(site, [first, second, third]), [first, second])
+    says(results, "a rollback names the member that it removes", site.web.run("tessera image rollback shared"),
+         f"{site.other.project} has lost")
+    done = site.web.run(f"tessera image unshare shared {site.other.project}")
+    says(results, "the name closes the rest, although the listed version is closed", done, f"{first} is no longer")
+    site.web(f"tessera image set {first} --replace")
+    later = site.publish("shared")
+    results.equal("the project reads no version, and no later build", readable(site, [first, second, third, later]), [])
+    site.web.refused(f"tessera image unshare shared {site.other.project}", 3, "")
+    says(results, "sharing the name says which versions stay closed",
+         site.web.run(f"tessera image share shared {site.other.project}"), f"{first} stays closed")
+    results.equal("and opens only the listed one", readable(site, [first, second, third, later]), [later])
+
+
+def visibilities(site, results):
+    old, new = publish(site, "open", 2, visibility="public")
+    says(results, "an id names the open version", site.root.run(f"tessera image set {new} --private"), f"{old} stays")
+    says(results, "the name closes it", site.root.run("tessera image set open --private"), f"{old} is no longer")
+    results.equal("so that no other project reads one", readable(site, [old, new]), [])
+    says(results, "opening the name leaves it closed", site.root.run("tessera image set open --public"),
+         f"{old} stays closed")
+    site.root.refused("tessera image rollback open", 3, "--public")
+    results.equal("and so does a rollback that is refused", readable(site, [old, new]), [new])
+    site.root("tessera image rollback open --public")
+    results.equal("until the visibility is given", (site.named("open"), readable(site, [old])), ([old], [old]))
+    site.root(f"tessera image set {old} --private")
+    says(results, "a version that returns is narrowed", site.root.run(f"tessera image set {new} --replace"),
+         "is now private")
+    build = site.add("open-2", visibility="public")
+    site.root.refused(f"tessera image set {build} --name open --replace", 3, "--private")
+    site.root(f"tessera image set {build} --name open --replace --private")
+    results.equal("a wider build needs a visibility", (site.named("open"), readable(site, [build])), ([build], []))
+
+
+def no_listed_version(site, results):
+    old = site.publish("orphan")
+    share(site, old)
+    site.publish("orphan")
+    says(results, "a deletion mentions the rest", site.root.run("tessera image delete orphan"), "1 hidden version")
+    says(results, "a rollback then names the readers that return", site.root.run("tessera image rollback orphan"),
+         "stays shared with project other")
+    versions = publish(site, "unlisted", 3, visibility="public")
+    site.root("tessera image delete unlisted; tessera image set unlisted --private")
+    results.equal("a name without a listed version can be closed", readable(site, versions), [])
+
+
+def links(site, results):
+    old = site.publish("linked")
+    site.web("tessera image link linked")
+    new = site.publish("linked")
+    site.web("tessera image link linked")
+    listed = json.loads(site.web("tessera image links linked --json"))
+    results.equal("the name lists the links of all versions", [link["image"] for link in listed], [new, old])
+    says(results, "an id names the version that keeps one", site.web.run(f"tessera image unlink {new} --all"),
+         f"{old} stays")
+    says(results, "the name revokes that", site.web.run("tessera image unlink linked --all"), f"hidden version {old}")
+    results.equal("and none is left", json.loads(site.web(f"tessera image links {old} --json")), [])
+
+
+def closing_beside_a_switch(site, results):
+    old, new = publish(site, "raced", 2, visibility="public")
+    shell = interfering(site, "GET /v2/images?visibility=all",
+                        lambda: site.root(f"tessera image set {old} --replace --public"))
+    shell("tessera image set raced --private")
+    results.equal("a version that is listed meanwhile is closed too", readable(site, [old, new]), [])
+
+
+def new_owner(site, results):
+    earlier, bad = publish(site, "given", 2)
+    site.root("tessera image rollback given")
+    listed = site.publish("given")
+    says(results, "the withdrawn version is named", site.root.run("tessera image set given --owner other"),
+         f"{bad} stays")
+    results.equal("the earlier one goes along", site.history(listed), [(listed, "listed"), (earlier, "earlier")])
+
+
+def administrators_filters(site, results):
+    theirs = [site.add("base", os_hidden=hidden, visibility="private") for hidden in (False, True, True)]
+    for shell in (site.admin, site.with_token(site.admin)):
+        own = site.add("base", owner=site.admin.project)
+        for options in ("", "--all", "--hidden", "--hidden --keep 1"):
+            shell(f"tessera image delete --name base {options} --yes")
+        results.equal("--name takes the administrator's image, and none of a tenant",
+                      [site.client.show(image).status for image in (own, *theirs)], [404, 200, 200, 200])
+    site.admin.refused("tessera image copy base --name ours --public", 3, theirs[0])
+    site.root(f"tessera image set {theirs[0]} --shared; tessera image share {theirs[0]} admin")
+    site.admin(f"tessera image accept {theirs[0]}; tessera image copy base --name ours")
+    site.admin("tessera image delete --name base --owner web --all --yes")
+    results.equal("an accepted image can be copied, and --owner reaches the rest", site.versions("base"), ([], []))
+
+
+# --- the history ---
+
+def rollbacks(site, results):
+    first, second, blocked, bad = publish(site, "back", 4)
+    unpublished = site.add("back", os_hidden=True)
+    says(results, "a deactivation names the active versions", site.root.run(f"tessera image deactivate {blocked}"),
+         f"{bad} stays active")
+    for good in (second, unpublished):
+        site.web.refused(f"tessera image rollback {good}", 3, f"image set {good} --replace")
+    for _ in range(2):
+        site.web("tessera image rollback back")
+        results.equal("a name goes back to the last usable version, once", site.history("back"), [
+            (second, "listed"), (first, "earlier"), (unpublished, "unmarked"), (bad, "withdrawn"),
+            (blocked, "withdrawn")])
+    for _ in range(2):
+        printed = json.loads(site.web(f"tessera image rollback {second} --json"))
+        results.equal("an id goes further, once", (printed["id"], site.named("back")), (first, [first]))
+    site.web.refused(f"tessera image rollback {first}", 3, "no earlier version")
+    site.add("back")
+    site.web.refused(f"tessera image rollback {first}", 3, "several images are listed")
+
+
+def hidden_by_hand(site, results):
+    good, bad = publish(site, "hand", 2)
+    site.web("tessera image set hand --hidden; tessera image rollback hand")
+    results.equal("a rollback withdraws it", site.history("hand"), [(good, "listed"), (bad, "withdrawn")])
+    site.add("plain", os_hidden=True)
+    site.add("plain")
+    site.web.refused("tessera image rollback plain", 3, "no earlier version")
+
+
+def rollback_beside_a_publication(site, results):
+    publish(site, "busy", 2)
+    fix = []
+    shell = interfering(site, "GET /v1/image-replacement", lambda: fix.append(site.publish("busy")))
+    shell.refused("tessera image rollback busy", 3, "meanwhile")
+    results.equal("the version that came meanwhile stays", site.named("busy"), fix)
+
+
+def repeated_promotion(site, results):
+    _, good = publish(site, "rc", 2)
+    for _ in range(2):
+        site.web("tessera image set rc --name stable --replace")
+        results.equal("the promotion publishes no rejected build", site.named("stable"), [good])
+    results.equal("the history has the build's name",
+                  json.loads(site.web("tessera image versions stable --json"))[0]["build"], "rc")
+    waiting = site.add("rc", os_hidden=True)
+    site.web.refused("tessera image set rc --name stable --replace", 3, waiting)
+
+
+def cleaning_up(site, results):
+    unmarked, good = site.add("kept", os_hidden=True), site.publish("kept")
+    bad = []
+    for _ in range(3):
+        bad.append(site.publish("kept"))
+        site.web(f"tessera image rollback {bad[-1]}")
+    # Times of creation have whole seconds, so only a later second shows that `unmarked` is the older one.
+    lib.wait_for(lambda: site.client.show(site.add(None, None)).json()["created_at"] >
+                 site.client.show(unmarked).json()["created_at"], 20, pause=0.3)
+    last, _ = publish(site, "kept", 2)
+    waiting = site.add("kept", os_hidden=True)
+    for keep, left in ((4, {last, good, unmarked, bad[-1]}), (3, {last, good, unmarked}), (1, {last})):
+        site.web(f"tessera image delete --hidden --name kept --keep {keep} --yes")
+        results.equal(f"--keep {keep} spares the best, and the next build", set(site.named("kept", True)),
+                      left | {waiting})
+
+
+def returning_versions(site, results):
+    site.root("tessera config set delete_delay 1d")
+    old = site.publish("home")
+    share(site, old)
+    site.root(f"tessera image export {old} shared-export; tessera image set {old} --public")
+    site.root(f"tessera image export {old} public-export; tessera image delete {old}")
+    listed = site.publish("home")
+    for export in ("shared-export", "public-export"):
+        done = site.root.run(f"tessera image import {export} --new-id")
+        says(results, f"{export} says how it comes back", done, "hidden and shared")
+        results.check("it has no history, and no former reader", not readable(site, done.stdout.split()) and
+                      (done.stdout.strip(), "unmarked") in site.history("home"))
+    says(results, "an undeletion says so too", site.root.run(f"tessera image undelete {old}"), "hidden and shared")
+    results.equal("the name keeps its one image", site.named("home"), [listed])
+    copy = site.client.show(site.web("tessera image copy home --name twin").strip()).json()
+    results.equal("a copy has no history", [key for key in copy if key.startswith("os_glance_version")], [])
+
+
+def second_matches(site, results):
+    site.build()
+    site.add("source")
+    for name, line in (("up", "upload app.qcow2 --name up"), ("copy", "copy source --name copy"),
+                       ("rename", f"set {site.add('any')} --name rename"),
+                       ("unhide", f"set {site.add('unhide', os_hidden=True)} --unhidden")):
+        listed = site.publish(name)
+        says(results, f"{name} warns of a second match", site.web.run(f"tessera image {line}"), listed, "--replace")
+    results.equal("images that merely share a name get no warning",
+                  site.web.run("tessera image copy source --name source").stderr, "")
+
+
+# --- what a version must bring ---
+
+def flawed_data(site, results):
+    good = site.publish("whole")
+    site.root("echo '<!DOCTYPE html><html><body>404 Not Found</body></html>' > page")
+    site.web.refused("tessera image upload page --name whole --replace", 3, "replaces nothing")
+    table = struct.pack("<446xB3sB3sII48x2s", 0x80, b"\0\2\0", 0x83, b"\xfe\xff\xff", 1, 2047, b"\x55\xaa")
+    half = site.add("half", table + os.urandom(lib.MIB // 2))
+    site.web.refused(f"tessera image set {half} --name whole --replace", 3, "replaces nothing")
+    results.equal("the name keeps its version, and nothing is left", site.versions("whole"), ([good], []))
+
+
+def lost_data(site, results):
+    first, lost, _ = publish(site, "lost", 3)
+    lost_chunks.remove([site.cluster.host("host1")["data_dir"]], *lost_chunks.chunks_of(site.client.call, lost))
+    site.root.run(f"tessera image verify {lost}")
+    lib.wait_for(lambda: b"data_lost" in site.client.call("GET", f"/v1/image-faults?image={lost}").data, 120)
+    site.web.refused(f"tessera image set {lost} --replace", 3, "is lost")
+    says(results, "a rollback skips it", site.web.run("tessera image rollback lost"), f"{lost} is skipped")
+    results.equal("and lists the one before", site.named("lost"), [first])
+
+
+def machines(site, results):
+    home, url = site.root.home, site.url
+    windows = site.publish("windows", hw_firmware_type="uefi", hw_disk_bus="sata", hw_rng_model="virtio", min_disk=20,
+                           tags=["approved"])
+    site.root(f"tessera image set-replicas {windows} 1")
+    site.build("disk.raw")
+    (home / "misnamed.ova").write_bytes(gzip.compress((home / "disk.raw").read_bytes()))
+    with tarfile.open(home / "disk.tar", "w") as tar:
+        tar.add(home / "disk.raw", "disk.raw")
+    options = "add --property hw_firmware_type=uefi --property hw_disk_bus=sata"
+    for source, early in (("disk.raw", True), ("misnamed.ova --unpack", True), ("- --unpack < misnamed.ova", True),
+                          ("disk.tar --unpack", False), (f"{url}/disk.raw", False),
+                          (f"{url}/misnamed.ova --unpack", False)):
+        created = []
+        shell = interfering(site, "POST /v2/images ", lambda created=created: created.append(True))
+        shell.refused(f"tessera image upload --name windows --owner web --replace {source}", 3, options)
+        results.equal("it leaves nothing", site.versions("windows"), ([windows], []))
+        if early:
+            results.equal("and has sent nothing", created, [])
+    done = site.root.run("tessera image upload disk.raw --name windows --owner web --replace "
+                         "--property hw_firmware_type=bios --property hw_disk_bus=scsi")
+    says(results, "any stated value is accepted, and one note names what is lost", done,
+         "the tag approved, hw_rng_model=virtio, min_disk=20, its own number of replicas (1)")
+    Export(home, "export", (1,))
+    site.root("gzip -1 < export.ova > misnamed.raw.gz")
+    new = site.web("tessera image upload misnamed.raw.gz --unpack --name windows --replace").strip()
+    results.equal("an export describes its machine itself, whatever its file is called", site.named("windows"), [new])
+
+
+def slow_upload(site, results):
+    def overtake():
+        begun = site.client.show(site.named("slow", hidden=True)[0]).json()["created_at"]
+        lib.wait_for(lambda: site.client.show(site.publish("slow")).json()["created_at"] > begun, 20, pause=0.3)
+
+    site.build()
+    done = interfering(site, "POST /v2/images ", overtake).run(
+        "tessera image upload app.qcow2 --name slow --owner web --replace")
+    says(results, "an upload that replaces a later one warns", done, "whose upload began later")
+
+
+def body(vendor, cluster, results):
+    site = NamedSite(cluster, results)
+    site.url = f"http://127.0.0.1:{vendor.server_port}"
+    vendor.RequestHandlerClass = functools.partial(Vendor, directory=site.root.home)
+    with site.client:
+        for story in (unsharing, visibilities, no_listed_version, links, closing_beside_a_switch, new_owner,
+                      administrators_filters, rollbacks, hidden_by_hand, rollback_beside_a_publication,
+                      repeated_promotion, cleaning_up, returning_versions, second_matches, flawed_data, machines,
+                      slow_upload, lost_data):
+            results.note(story.__name__)
+            story(site, results)
+
+
+def main():
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Vendor) as vendor:
+        threading.Thread(target=vendor.serve_forever, daemon=True).start()
+        settings = {"import_addresses_allowed": "127.0.0.1/32", "import_ports": str(vendor.server_port)}
+        return lib.run_test("version_history", functools.partial(body, vendor), hosts=1, settings=settings)
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

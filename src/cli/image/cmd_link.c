@@ -8,6 +8,7 @@
 #include "cli/image/lookup.h"
 #include "cli/image/versions.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/model/duration.h"
 
@@ -28,7 +29,16 @@ static int find_image(struct cli *cli, enum lookup_purpose purpose, json_t **ima
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);
-    return rv == CLI_OK ? lookup_record(cli, purpose, cli->argv[0], image_out) : rv;
+    if (rv != CLI_OK || (rv = lookup_id(cli, purpose, cli->argv[0], cli->image_id)) != CLI_OK) {
+        return rv;
+    }
+    if (strcmp(cli->argv[0], cli->image_id) != 0) {
+        return images_read(cli, cli->image_id, image_out);
+    }
+    /* Users can list and revoke their links to an image that they no longer see. */
+    json_t *image = images_try(cli, cli->image_id);
+    *image_out = image != NULL ? image : tsr_need(json_pack("{s:s}", "id", cli->image_id));
+    return CLI_OK;
 }
 
 /* Only the URL goes to standard output, so that a script can take it from there. */
@@ -104,7 +114,7 @@ static int read_links(struct cli *cli, const json_t *image, json_t *links)
 static void tell_version(const json_t *link, const json_t *image, const char *tense)
 {
     const char *id = json_str_or(link, "image", "");
-    if (strcmp(id, json_str_or(image, "id", "")) != 0) {
+    if (!str_ieq(id, json_str_or(image, "id", ""))) {
         (void)fflush(stdout);
         (void)fprintf(stderr, "tessera: link %s %s to the hidden version %s\n",
                       json_str_or(link, "id", ""), tense, id);

@@ -336,13 +336,15 @@ static int read_named(struct cli *cli, const char *scope, const char *word, bool
 static int read_unlisted(struct cli *cli, const char *word, const struct namesakes *n)
 {
     int rv = read_named(cli, COMMUNITY, word, false, n->unlisted);
-    rv = rv == CLI_OK ? read_named(cli, COMMUNITY, word, true, n->unlisted) : rv;
+    if (rv != CLI_OK || (rv = read_named(cli, COMMUNITY, word, true, n->unlisted)) != CLI_OK) {
+        return rv;
+    }
     for (size_t i = json_array_size(n->unlisted); i-- > 0;) {
         if (has_image(n->usual, json_str_or(json_array_get(n->unlisted, i), "id", ""))) {
             (void)json_array_remove(n->unlisted, i);
         }
     }
-    return rv;
+    return CLI_OK;
 }
 
 /* Most names have a listed image, which one request finds. */
@@ -353,8 +355,10 @@ static int find_named(struct cli *cli, enum lookup_purpose purpose, const char *
     enum lookup_purpose preferred = purpose == LOOKUP_VERSIONS ? LOOKUP_TO_UNLINK : purpose;
     int rv = read_named(cli, scope, word, false, n->usual);
     choose(cli, preferred, n);
-    if (rv != CLI_OK || json_array_size(n->found) > 0 ||
-        (rv = read_named(cli, scope, word, true, n->usual)) != CLI_OK ||
+    if (rv != CLI_OK || json_array_size(n->found) > 0) {
+        return rv;
+    }
+    if ((rv = read_named(cli, scope, word, true, n->usual)) != CLI_OK ||
         (purpose != LOOKUP_TO_ANSWER && (rv = read_unlisted(cli, word, n)) != CLI_OK)) {
         return rv;
     }

@@ -33,8 +33,8 @@ static int list_matching(struct cli *cli, const struct filter *f, json_t *images
     if (rv != CLI_OK || (rv = filter_choose_skipped(cli, &unlimited, images, skipped)) != CLI_OK) {
         return rv;
     }
-    if (f->keep > 0) {
-        versions_spare(images, f->keep);
+    if (f->keep > 0 && (rv = versions_spare(cli, images, f->keep)) != CLI_OK) {
+        return rv;
     }
     json_auto_t *names = order_uses(&f->order, ORDER_OWNER) ? project_names(cli, images) : NULL;
     filter_sort(f, names, images);

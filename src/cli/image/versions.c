@@ -56,9 +56,11 @@ static json_t *description_of(const json_t *image, bool wholly)
 bool versions_are_equal(const json_t *a, const json_t *b, bool wholly)
 {
     const char *hash = json_str_or(a, "os_hash_value", "");
+    if (hash[0] == '\0' || strcmp(hash, json_str_or(b, "os_hash_value", "")) != 0) {
+        return false;
+    }
     json_auto_t *first = description_of(a, wholly), *second = description_of(b, wholly);
-    return hash[0] != '\0' && strcmp(hash, json_str_or(b, "os_hash_value", "")) == 0 &&
-           json_equal(first, second);
+    return json_equal(first, second);
 }
 
 /* --- the order -------------------------------------------------------------------------------- */
@@ -76,6 +78,7 @@ static int64_t time_of(const json_t *image)
 struct ranked {
     json_t *image;
     enum version_state state;
+    bool is_repeat;
     int64_t time;
     size_t place;
 };
@@ -86,21 +89,26 @@ static int compare_ranked(const void *first, const void *second)
     if (a->state != b->state) {
         return a->state < b->state ? -1 : 1;
     }
+    if (a->is_repeat != b->is_repeat) {
+        return a->is_repeat ? 1 : -1;
+    }
     if (a->time != b->time) {
         return a->time > b->time ? -1 : 1;
     }
     return (a->place > b->place) - (a->place < b->place);
 }
 
-/* A new array. Equal ones keep their order. */
-static json_t *in_order(const json_t *images)
+/* A new array. Within a state, those come last whose ids are keys of @repeats, which may be NULL.
+ * Equal ones keep their order. */
+static json_t *in_order(const json_t *images, const json_t *repeats)
 {
     size_t count = json_array_size(images);
     struct ranked *all = tsr_need(calloc(count + 1, sizeof(*all)));
     json_t *out = tsr_need(json_array());
     for (size_t n = 0; n < count; n++) {
         json_t *image = json_array_get(images, n);
-        all[n] = (struct ranked){image, versions_state(image), time_of(image), n};
+        bool is_repeat = json_bool(repeats, json_str_or(image, "id", ""), false);
+        all[n] = (struct ranked){image, versions_state(image), is_repeat, time_of(image), n};
     }
     qsort(all, count, sizeof(*all), compare_ranked);
     for (size_t n = 0; n < count; n++) {
@@ -146,7 +154,7 @@ int versions_read(struct cli *cli, const json_t *image, json_t **versions_out)
         return rv;
     }
     json_auto_t *versions = images_values(by_id);
-    *versions_out = in_order(versions);
+    *versions_out = in_order(versions, NULL);
     return CLI_OK;
 }
 
@@ -159,7 +167,7 @@ int versions_read_listed(struct cli *cli, const json_t *image, json_t **listed_o
     }
     (void)json_object_del(by_id, json_str_or(image, "id", ""));
     json_auto_t *listed = images_values(by_id);
-    *listed_out = in_order(listed);
+    *listed_out = in_order(listed, NULL);
     return CLI_OK;
 }
 
@@ -174,14 +182,53 @@ static bool awaits_publication(const json_t *image, const json_t *best)
            versions_state(image) == VERSIONS_UNMARKED && time_of(image) >= last - last % 1000000;
 }
 
-void versions_spare(json_t *images, int64_t keep)
+/* A new text that all versions of one name have in common. */
+static json_t *key_of(const json_t *image)
 {
-    json_auto_t *ranked = in_order(images), *surplus = tsr_need(json_object());
+    const char *owner = json_str_or(image, "owner", "");
+    return tsr_need(json_sprintf("%zu %s%s", strlen(owner), owner, json_str_or(image, "name", "")));
+}
+
+/* A job that is run again publishes its build again, and a rollback skips such twins. This adds the
+ * ids of the earlier versions among @images that a later or the listed version repeats. */
+static int find_repeats(struct cli *cli, const json_t *images, json_t *repeats)
+{
+    json_auto_t *ranked = in_order(images, NULL), *by_name = tsr_need(json_object());
+    for (size_t n = 0; n < json_array_size(ranked); n++) {
+        json_t *image = json_array_get(ranked, n);
+        if (versions_state(image) != VERSIONS_EARLIER || !image_status_in(image, IMAGE_ACTIVE)) {
+            continue;
+        }
+        json_auto_t *key = key_of(image);
+        json_auto_t *later = json_incref(json_arr(by_name, json_string_value(key)));
+        int rv = later == NULL ? versions_read_listed(cli, image, &later) : CLI_OK;
+        if (rv != CLI_OK) {
+            return rv;
+        }
+        for (size_t k = 0; k < json_array_size(later); k++) {
+            if (versions_are_equal(image, json_array_get(later, k), false)) {
+                (void)json_set_bool(repeats, json_str_or(image, "id", ""), true);
+            }
+        }
+        (void)json_array_append(later, image);
+        (void)json_object_set(by_name, json_string_value(key), later);
+    }
+    return CLI_OK;
+}
+
+int versions_spare(struct cli *cli, json_t *images, int64_t keep)
+{
+    json_auto_t *repeats = tsr_need(json_object());
+    int rv = find_repeats(cli, images, repeats);
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    json_auto_t *ranked = in_order(images, repeats), *surplus = tsr_need(json_object());
     json_auto_t *counts = tsr_need(json_object()), *best = tsr_need(json_object());
     for (size_t n = 0; n < json_array_size(ranked); n++) {
         json_t *image = json_array_get(ranked, n);
-        const char *name = json_str_or(image, "name", ""), *owner = json_str_or(image, "owner", "");
-        json_auto_t *text = tsr_need(json_sprintf("%zu %s%s", strlen(owner), owner, name));
+        const char *name = json_str_or(image, "name", "");
+        json_auto_t *text = key_of(image);
         const char *key = json_string_value(text);
         if (name[0] == '\0' || !image_status_in(image, IMAGE_ACTIVE) ||
             awaits_publication(image, json_obj(best, key))) {
@@ -201,4 +248,5 @@ void versions_spare(json_t *images, int64_t keep)
             (void)json_array_remove(images, n);
         }
     }
+    return CLI_OK;
 }

@@ -23,7 +23,9 @@ bool versions_have_history(const json_t *versions);
 bool versions_are_equal(const json_t *a, const json_t *b, bool wholly);
 
 /* Takes the first @keep active versions of each name out of @images, in the order of versions_read.
- * It also takes out what may be about to be published, such as a running upload. */
-void versions_spare(json_t *images, int64_t keep);
+ * The twins of a later version come last among the earlier ones. It also takes out what may be
+ * about to be published, such as a running upload. Returns an exit code, and prints why it failed.
+ */
+int versions_spare(struct cli *cli, json_t *images, int64_t keep);
 
 #endif

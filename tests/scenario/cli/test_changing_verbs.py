@@ -11,7 +11,7 @@ import typing
 import lib
 from lib import questions, remedy
 
-READING = """image list; image show; image servers; image links; image locate; usage; whoami; openrc; project list; project show; project pairs;
+READING = """image list; image show; image servers; image links; image versions; image locate; usage; whoami; openrc; project list; project show; project pairs;
     user list; quota show; status; doctor; event list; job list; job show; host list; host show; ok-to-stop; replica list; scrub status; disk list;
     volume list; ceph list; cache list; cache orders; config list; config get; cert list; admin-endpoint show; backup show; backup images;
     mirror list; help; version"""
@@ -43,7 +43,7 @@ VERBS = {
     "image accept": Verb("ours"), "image reject": Verb("ours"), "image link": Verb("ours"), "image unlink": Verb("ours 5f3a"),
     "image inspect": Verb("ours", "--mark"), "image export": Verb("ours out"), "image import": Verb("out"),
     "image set-format": Verb("ours raw", alters_image=True), "image set-replicas": Verb("ours 1", alters_image=True),
-    "image verify": Verb("ours"),
+    "image verify": Verb("ours"), "image rollback": Verb("ours", alters_image=True),
     "metadef load": Verb("space.json", "--replace", about="Ours",
                          before_yes=lambda site: site.call("POST", "/v2/metadefs/namespaces/Ours/tags/late")),
     "project create": Verb("new"), "project pair": Verb("theirs web"), "project unpair": Verb("theirs"),

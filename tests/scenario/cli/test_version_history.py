@@ -206,6 +206,14 @@ def cleaning_up(site, results):
                       left | {waiting})
 
 
+def cleaning_up_after_repeated_jobs(site, results):
+    good = site.publish("again")
+    for _ in range(3):
+        site.web(f"tessera image set {site.add('again-2')} --name again --replace")
+    site.web("tessera image delete --hidden --name again --keep 1 --yes")
+    results.equal("the twins of the listed version do not displace the good one", site.named("again", True), [good])
+
+
 def returning_versions(site, results):
     site.root("tessera config set delete_delay 1d")
     old = site.publish("home")
@@ -305,8 +313,8 @@ def body(vendor, cluster, results):
     with site.client:
         for story in (unsharing, visibilities, no_listed_version, links, closing_beside_a_switch, new_owner,
                       administrators_filters, rollbacks, hidden_by_hand, rollback_beside_a_publication,
-                      repeated_promotion, cleaning_up, returning_versions, second_matches, flawed_data, machines,
-                      slow_upload, lost_data):
+                      repeated_promotion, cleaning_up, cleaning_up_after_repeated_jobs, returning_versions,
+                      second_matches, flawed_data, machines, slow_upload, lost_data):
             results.note(story.__name__)
             story(site, results)
 

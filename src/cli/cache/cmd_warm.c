@@ -4,6 +4,7 @@
 #include "cli/cache/commands.h"
 #include "cli/change.h"
 #include "cli/image/lookup.h"
+#include "cli/image/versions.h"
 #include "cli/terminal/progress.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
@@ -143,12 +144,12 @@ static int add_image(struct cli *cli, json_t *request)
 {
     const char *word = cli->argv[0];
     json_auto_t *image = NULL;
-    int rv = lookup_record(cli, LOOKUP_TO_READ, word, &image);
+    int rv = lookup_record(cli, LOOKUP_TO_OPEN, word, &image);
     if (rv != CLI_OK) {
         return rv;
     }
     (void)json_set_str(request, "image", json_str(image, "id"));
-    if (strcmp(word, json_str_or(image, "name", "")) != 0 || json_bool(image, "os_hidden", false)) {
+    if (!versions_by_name(word, image) || json_bool(image, "os_hidden", false)) {
         return CLI_OK;
     }
     if (host_is_too_old(cli)) {

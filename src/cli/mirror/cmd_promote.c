@@ -5,6 +5,8 @@
 #include "agents/copy/mirror/mirror.h"
 #include "cli/change.h"
 #include "cli/image/images.h"
+#include "cli/image/lookup.h"
+#include "cli/image/versions.h"
 #include "cli/migrate/migration.h"
 #include "cli/mirror/commands.h"
 #include "cli/terminal/table.h"
@@ -134,6 +136,28 @@ static json_t *find_marks(const json_t *all, const char *word)
     return found;
 }
 
+/* Returns those of the marks that @word has @found which it may select. A name selects a tenant's
+ * versions only if it may select one of them. */
+static json_t *within_reach(struct cli *cli, const json_t *found, const char *word)
+{
+    json_auto_t *owners = tsr_need(json_object());
+    json_t *reached = tsr_need(json_array()), *mark;
+    size_t n;
+    json_array_foreach(found, n, mark)
+    {
+        if (!versions_by_name(word, mark) || lookup_reaches(cli, LOOKUP_TO_CHANGE, mark)) {
+            (void)json_set_bool(owners, json_str_or(mark, "owner", ""), true);
+        }
+    }
+    json_array_foreach(found, n, mark)
+    {
+        if (json_bool(owners, json_str_or(mark, "owner", ""), false)) {
+            (void)json_array_append(reached, mark);
+        }
+    }
+    return reached;
+}
+
 /* Whether the marks that the name @word has @found are one owner's versions from one source, of
  * which at most one is listed. A host of 2.0.0 does not say which are hidden. */
 static bool are_versions(const json_t *found, const char *word)
@@ -142,7 +166,7 @@ static bool are_versions(const json_t *found, const char *word)
     size_t listed = 0;
     for (size_t n = 0; n < json_array_size(found); n++) {
         const json_t *mark = json_array_get(found, n);
-        if (!matches(mark, word, MATCH_NAME) || json_object_get(mark, "os_hidden") == NULL ||
+        if (!versions_by_name(word, mark) || json_object_get(mark, "os_hidden") == NULL ||
             !step_same_text(mark, first, "owner") || !step_same_text(mark, first, "cluster")) {
             return false;
         }
@@ -151,14 +175,17 @@ static bool are_versions(const json_t *found, const char *word)
     return first != NULL && listed <= 1;
 }
 
-static int refuse_word(const char *word, const json_t *found)
+static int refuse_word(const char *word, const json_t *found, bool are_foreign)
 {
     char_auto_t *shown = print_safe(word);
     if (json_array_size(found) == 0) {
         (void)fprintf(stderr, "tessera: this cluster has no mirrored image %s\n", shown);
         return uuid_valid(word) ? CLI_FAILED : CLI_REFUSED;
     }
-    (void)fprintf(stderr, "tessera: several mirrored images match \"%s\". Use an ID:\n", shown);
+    (void)fprintf(stderr,
+                  are_foreign ? "tessera: only other projects have the name \"%s\". Use an ID:\n"
+                              : "tessera: several mirrored images match \"%s\". Use an ID:\n",
+                  shown);
     for (size_t n = 0; n < json_array_size(found); n++) {
         const json_t *mark = json_array_get(found, n);
         char state[80];
@@ -185,9 +212,10 @@ static int read_named(struct cli *cli, json_t *marks)
     }
     int first = CLI_OK;
     for (int n = 0; n < cli->argc; n++) {
-        json_auto_t *found = find_marks(all, cli->argv[n]);
+        json_auto_t *any = find_marks(all, cli->argv[n]);
+        json_auto_t *found = within_reach(cli, any, cli->argv[n]);
         if (json_array_size(found) != 1 && !are_versions(found, cli->argv[n])) {
-            int refused = refuse_word(cli->argv[n], found);
+            int refused = refuse_word(cli->argv[n], any, json_array_size(found) == 0);
             first = first == CLI_OK ? refused : first;
             continue;
         }

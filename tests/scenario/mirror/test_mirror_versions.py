@@ -204,7 +204,11 @@ def rollbacks(s):
 
 def promotion_by_name(s):
     versions = [s.release("promoted") for _ in range(3)]
+    theirs = s.publish("theirs", owner=s.east.project("shop"), visibility="private")
+    s.west.project("shop")
     s.run()
+    done = remedy.tessera("mirror", "promote", "theirs", env=s.west.cluster.environment("host1"))
+    s.results.check("an administrator's name promotes no tenant's private image", done.returncode == 3 and theirs in done.stderr, done.stderr)
     rows = [line for line in s.command("mirror", "list").stdout.splitlines() if " promoted " in line]
     s.results.equal("`mirror list` marks the hidden versions", {row.split()[0] for row in rows if "hidden" in row}, set(versions[:2]))
     s.results.equal("a name promotes all its versions", set(s.west.cluster.tessera("host1", "mirror", "promote", "promoted")["promoted"]), set(versions))

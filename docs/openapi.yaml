@@ -3991,7 +3991,7 @@ components:
       properties:
         id: {type: string}
         image: {type: string}
-        name: {type: string, description: Present if the order follows this name.}
+        image_name: {type: string, description: Present if the order follows this name.}
         tag: {type: string}
         'on': {type: array, items: {type: string}}
         zone: {type: string}

@@ -45,8 +45,8 @@ static void describe_images(const json_t *order, struct buf *out)
     const char *name = json_str(json_array_get(images, 0), "name");
     if (json_str(order, "tag") != NULL) {
         (void)buf_printf(out, "tag %s (%zu)", json_str(order, "tag"), json_array_size(images));
-    } else if (json_str(order, "name") != NULL) {
-        (void)buf_append_str(out, json_str(order, "name"));
+    } else if (json_str(order, "image_name") != NULL) {
+        (void)buf_append_str(out, json_str(order, "image_name"));
     } else if (name != NULL) { /* that name may find another version by now */
         (void)buf_printf(out, "%s (%s)", json_str_or(order, "image", "?"), name);
     } else {

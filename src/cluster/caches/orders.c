@@ -120,8 +120,8 @@ static int add_images(struct meta_view *view, const json_t *order, json_t *image
         int rv = add_tagged(view, tag, NULL, images, truncated);
         return rv == 0 && owner != NULL ? add_tagged(view, tag, owner, images, truncated) : rv;
     }
-    if (json_str(order, "name") != NULL) {
-        return add_named(view, json_str(order, "name"), owner, images);
+    if (json_str(order, "image_name") != NULL) {
+        return add_named(view, json_str(order, "image_name"), owner, images);
     }
     json_auto_t *record = NULL;
     int rv = meta_image_get(view, json_str_or(order, "image", ""), &record);
@@ -205,7 +205,7 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
     }
     json_object_foreach(images, id, image)
     {
-        if (json_str(order, "name") != NULL) {
+        if (json_str(order, "image_name") != NULL) {
             json_set_str(order, "image", id);
         }
         (void)json_object_del(image, "manifest");
@@ -326,7 +326,7 @@ static void order_id(const json_t *order, char out[2 * ORDER_ID_BYTES + 1])
     uint8_t digest[DIGEST_MAX];
     size_t size = 0;
     json_auto_t *lasting = tsr_need(json_deep_copy(order));
-    if (json_str(order, "name") != NULL) {
+    if (json_str(order, "image_name") != NULL) {
         (void)json_object_del(lasting, "image");
     }
     char_auto_t *text = tsr_need(json_text(lasting, &size));

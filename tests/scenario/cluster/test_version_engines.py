@@ -14,7 +14,7 @@ def publish(host, *options):
 
 def covered(host):
     orders = host.call("GET", "/v1/cache-orders").json()["orders"]
-    return sorted((order.get("name", ""), [image["id"] for image in order["images"]]) for order in orders)
+    return sorted((order.get("image_name", ""), [image["id"] for image in order["images"]]) for order in orders)
 
 
 def warming(site, results):
@@ -38,6 +38,8 @@ def warming(site, results):
     results.equal("only a listed image can be followed",
                   [host.call("POST", "/v1/cache-orders", {**body, "all": True}).status for body in bodies],
                   [409, 400, 400])
+    other = host.call("POST", "/v1/cache-orders", {"image": image, "follow": True, "all": True})
+    results.equal("another owner's name gets an order of its own", (other.status, len(covered(host))), (200, 3))
 
 
 def backups(site, results):

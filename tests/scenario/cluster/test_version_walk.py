@@ -39,6 +39,7 @@ class Version:
     id: str
     visibility: str
     members: set = dataclasses.field(default_factory=set)
+    data: object = dataclasses.field(default_factory=object)  # an import has that of its original
     published: bool = False
     deleted: bool = False
 
@@ -258,7 +259,8 @@ class Walk:
         self.model.switch(Version(image, visibility))
 
     def roll_back(self):
-        by_id, earlier = self.chance.random() < 0.5, self.model.earlier()
+        by_id = self.chance.random() < 0.5
+        earlier = [v for v in self.model.earlier() if v.data is not self.model.listed().data]
         is_done = self.model.restored and not by_id
         moves = not is_done and bool(earlier) and not self.model.refuses(earlier[-1])
         self.sites.command("rollback", self.model.listed().id if by_id else self.name,
@@ -293,7 +295,8 @@ class Walk:
         original = self.chance.choice([self.model.listed(), *self.model.hidden()])
         folder = os.path.join(self.sites.east.dir, lib.new_id())
         self.sites.command("export", original.id, folder)
-        copy = Version(self.sites.command("import", folder, "--new-id"), original.visibility, original.audience())
+        image = self.sites.command("import", folder, "--new-id")
+        copy = Version(image, original.visibility, original.audience(), original.data)
         copy.narrow_to(self.model.listed())
         self.model.versions.append(copy)
 

@@ -97,6 +97,28 @@ static bool marker_hidden(const struct image_listing *l, struct meta_view *view)
            image_visible(view, &l->caller, id) == 0;
 }
 
+/* --- images that a project was given ---------------------------------------------------------- */
+
+/* 1, 0, or an error. The list shows no member that a request for that member would hide. */
+static int is_offered(const struct image_listing *l, const struct meta_text *record)
+{
+    struct err refusal = {0};
+    json_auto_t *stored = NULL, *seen = NULL;
+    char id[64];
+    int rv = id_of(record, id);
+    if (rv == 0) { /* most images end here, without being parsed */
+        rv = meta_member_get(l->view, id, l->q.member, &stored);
+    }
+    if (rv == 0) {
+        rv = image_member_get(l->view, &l->caller, id, l->q.member, &seen, &refusal);
+    }
+    if (rv != 0) {
+        return rv == TSR_ENOENT || rv == TSR_EFORBIDDEN ? 0 : rv;
+    }
+    return strcmp(l->q.member_status, "all") == 0 ||
+           strcmp(l->q.member_status, json_str_or(seen, "status", "")) == 0;
+}
+
 /* --- images that a cache uploads -------------------------------------------------------------- */
 
 static bool note_upload(void *arg, const struct meta_text *upload)
@@ -137,6 +159,10 @@ static int is_wanted(void *arg, struct meta_view *view, const struct meta_text *
 {
     const struct image_listing *l = arg;
     const struct query_unfinished *u = &l->unfinished;
+    int offered = l->q.member != NULL ? is_offered(l, record) : 1;
+    if (offered != 1) {
+        return offered;
+    }
     if (u->differ && is_queued(record)) {
         int streamed = is_streamed(l, record);
         if (streamed < 0 || !(streamed == 1 ? u->saving : u->queued)) {
@@ -175,7 +201,8 @@ static int open_list(struct image_listing *l, struct meta_view *view, const stru
         caller->public_in_domain && !l->meta.admin ? l->caller.project_domain_id : NULL;
     l->meta.limit = l->meta.limit > 0 ? l->meta.limit : 1;
     l->ruled = has_rules(l);
-    l->meta.also = l->ruled || l->unfinished.differ || pending_any(view) ? is_wanted : NULL;
+    bool asks = l->ruled || l->unfinished.differ || l->q.member != NULL || pending_any(view);
+    l->meta.also = asks ? is_wanted : NULL;
     l->meta.also_arg = l;
     rv = l->ruled && marker_hidden(l, view) ? TSR_EINVAL : meta_list_open(view, &l->meta, &l->list);
     if (rv == TSR_EINVAL) {

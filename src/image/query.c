@@ -463,6 +463,12 @@ static int parameter(struct query *q, const char *name, const char *value, size_
         return sort_old_dir(q, value);
     }
     if (is(name, "visibility")) {
+        static const char offered[] = "offered:";
+        q->member = str_starts(value, offered) ? value + strlen(offered) : NULL;
+        if (q->member != NULL) {
+            q->meta.visibility = "shared";
+            return field_name_ok(q->member) ? 0 : TSR_EINVAL;
+        }
         return word_of(visibilities, array_len(visibilities), value, &q->meta.visibility);
     }
     if (is(name, "member_status")) {
@@ -521,6 +527,10 @@ int query_parse(struct query *q, const struct image_param *params, size_t count,
         if (rv != 0) {
             return err_set(err, rv, "%s", why.msg);
         }
+    }
+    if (q->member != NULL) { /* the status is that member's, and not the caller's */
+        q->member_status = q->meta.member_status != NULL ? q->meta.member_status : "accepted";
+        q->meta.member_status = "all";
     }
     q->meta.filters = q->filters;
     q->meta.filter_count = q->filter_count;

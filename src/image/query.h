@@ -17,6 +17,9 @@ struct query_text {
 struct query {
     struct meta_image_query meta; /* without the caller; limit: how many images the page may have */
     bool nothing;                 /* a filter that no image can match */
+    /* From visibility=offered:PROJECT. The caller of query_parse must keep only the images of which
+     * this project is a member with @member_status. Otherwise NULL. */
+    const char *member, *member_status;
     /* private */
     struct meta_filter *filters;
     size_t filter_count, filter_capacity;

@@ -182,19 +182,31 @@ static int list_deleted(struct cli *cli, const struct filter *f)
     return rv;
 }
 
-/* People take the list of an owner for all that the project has. */
+/* People take the list of an owner or a member for all that the project has. */
 static int mention_skipped(struct cli *cli, const struct filter *f, const json_t *images)
 {
     json_auto_t *skipped = json_array();
     char count[COUNT_TEXT];
-    bool wanted = json_str(f->fields, "owner") != NULL && f->limit == INT64_MAX;
+    bool of_project = json_str(f->fields, "owner") != NULL || f->member != NULL;
+    bool wanted = of_project && f->limit == INT64_MAX;
     int rv = wanted ? filter_choose_skipped(cli, f, images, skipped) : CLI_OK;
     if (json_array_size(skipped) > 0) {
-        (void)fprintf(stderr,
-                      "tessera: --all also shows that project's hidden and community images: %s\n",
+        (void)fprintf(stderr, "tessera: --all also shows %s: %s\n",
+                      f->member != NULL ? "the hidden images that are shared with that project"
+                                        : "that project's hidden and community images",
                       str_count(count, (int64_t)json_array_size(skipped), "more image"));
     }
     return rv;
+}
+
+static bool conflicts_with_member(const struct filter *f)
+{
+    const char *visibility = json_str_or(f->fields, "visibility", "shared");
+    char flag[32];
+    (void)snprintf(flag, sizeof(flag), "--%s", visibility);
+    return cli_excludes(f->deleted, "--shared-with", "--deleted") ||
+           cli_excludes(f->pending, "--shared-with", "--pending") ||
+           cli_excludes(strcmp(visibility, "shared") != 0, "--shared-with", flag);
 }
 
 int cmd_image_list(struct cli *cli)
@@ -203,10 +215,17 @@ int cmd_image_list(struct cli *cli)
     json_auto_t *images = json_array();
     in_use_auto_t use = {0};
     struct filter f;
-    if (!filter_take(cli, fields, &use, &f) || cli->argc != 0) {
+    char member_id[PROJECT_ID_TEXT];
+    const char *member = cli_option(cli, "--shared-with");
+    if (!filter_take(cli, fields, &use, &f) || cli->argc != 0 ||
+        (member != NULL && conflicts_with_member(&f))) {
         return CLI_USAGE;
     }
     int rv = cli_connect_image(cli);
+    if (rv == CLI_OK && member != NULL) {
+        rv = project_resolve_former(cli, member, member_id);
+        f.member = member_id;
+    }
     if (rv == CLI_OK && f.deleted) {
         return list_deleted(cli, &f);
     }

@@ -48,6 +48,8 @@ const struct cli_command cli_image_commands[] = {
                    "created, updated, size, status, owner, format, visibility and id.",
         .options = CLI_OPTIONS(
             FILTER_OPTIONS, CLI_FLAG("--pending", "List images that wait for you to accept them"),
+            CLI_VALUE("--shared-with", "PROJECT",
+                      "List the images that this project was given, accepted or not"),
             CLI_FLAG("--all", "Include hidden and community images"),
             CLI_FLAG("--deleted", "List deleted images that can still be undeleted"),
             CLI_FLAG("--wrong-format", "List images that no guest can boot, with the remedy"),

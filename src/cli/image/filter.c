@@ -5,12 +5,12 @@
 
 #include "cli/image/deleted.h"
 #include "cli/image/fields.h"
+#include "cli/image/filter_query.h"
 #include "cli/image/images.h"
 #include "cli/image/kind.h"
 #include "cli/image/project.h"
 #include "cli/image/wrong_format.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/buf.h"
 #include "tessera/base/letter_case.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -22,22 +22,14 @@
 struct choice {
     const struct filter *filter;
     char project[PROJECT_ID_TEXT]; /* the own one, for pending images */
+    bool asks_members;             /* the service cannot list what a project was given */
     json_t *images;
     int64_t wanted; /* so many more may come from the list that is being read */
 };
 
 /* --- choosing ------------------------------------------------------------------------------- */
 
-static void add_parameter(struct buf *path, const char *name, const char *value)
-{
-    if (value != NULL) {
-        (void)buf_printf(path, "&%s=", name);
-        (void)percent_encode(path, value, false);
-    }
-}
-
-/* The API has no filter for a part of a name, and would take a property such as "limit" for a
- * parameter of its own. */
+/* The service has applied only what it understands (filter_query.h). */
 static bool matches(const struct filter *f, const json_t *image)
 {
     const char *key;
@@ -63,17 +55,18 @@ static bool is_old_enough(const struct filter *f, const json_t *record, const ch
            (time_parse(json_str_or(record, key, ""), &us) == 0 && us / 1000 <= f->newest_ms);
 }
 
-/* The API also lists a project's own images as pending, and all images for an administrator. */
-static int check_pending(struct cli *cli, const json_t *image, const char *project, bool *out)
+/* Whether @project is a member with @status, or for NULL with any. */
+static int check_member(struct cli *cli, const json_t *image, const char *project,
+                        const char *status, bool *out)
 {
     char path[256];
     json_auto_t *member = NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s/members/%.64s",
                    json_str_or(image, "id", ""), project);
-    bool own = strcmp(json_str_or(image, "owner", ""), project) == 0;
-    bool absent = own || connection_try(&cli->conn, "GET", path, NULL, NULL) == 404;
+    bool absent = connection_try(&cli->conn, "GET", path, NULL, NULL) == 404;
     int rv = absent ? CLI_OK : cli_call(cli, "GET", path, NULL, &member);
-    *out = strcmp(json_str_or(member, "status", ""), "pending") == 0;
+    *out = member != NULL &&
+           (status == NULL || strcmp(json_str_or(member, "status", ""), status) == 0);
     return rv;
 }
 
@@ -81,7 +74,14 @@ static int consider(struct cli *cli, json_t *image, void *arg)
 {
     struct choice *c = arg;
     bool wanted = matches(c->filter, image) && is_old_enough(c->filter, image, "created_at");
-    int rv = wanted && c->filter->pending ? check_pending(cli, image, c->project, &wanted) : CLI_OK;
+    int rv = CLI_OK;
+    /* The API also lists a project's own images as pending, and all images for an administrator. */
+    if (wanted && c->filter->pending) {
+        wanted = strcmp(json_str_or(image, "owner", ""), c->project) != 0;
+        rv = wanted ? check_member(cli, image, c->project, "pending", &wanted) : CLI_OK;
+    } else if (wanted && c->asks_members) {
+        rv = check_member(cli, image, c->filter->member, NULL, &wanted);
+    }
     if (rv != CLI_OK || !wanted) {
         return rv;
     }
@@ -89,27 +89,27 @@ static int consider(struct cli *cli, json_t *image, void *arg)
     return --c->wanted > 0 ? CLI_OK : IMAGES_ENOUGH;
 }
 
+/* Returns the visibility that lists what @member was given. NULL: the service refuses it, as Glance
+ * does, and has to be asked about each shared image. */
+static json_t *offered_to(struct cli *cli, const char *member)
+{
+    static const char probe[] = "/v2/images?limit=0&visibility=offered:any";
+    bool refused = connection_try(&cli->conn, "GET", probe, NULL, NULL) == 400;
+    return refused ? NULL : tsr_need(json_sprintf("offered:%s", member));
+}
+
 static int read_list(struct cli *cli, struct choice *c, bool hidden)
 {
     const struct filter *f = c->filter;
-    const char *usual = f->pending ? "shared" : f->all ? "all" : NULL;
-    buf_auto_t path = {0};
-    json_t *tag;
-    size_t i;
-    (void)buf_append_str(&path, "/v2/images?limit=1000");
-    add_parameter(&path, "visibility", json_str_or(f->fields, "visibility", usual));
-    add_parameter(&path, "member_status", f->pending ? "pending" : NULL);
-    add_parameter(&path, "os_hidden", hidden ? "true" : NULL);
-    add_parameter(&path, "owner", json_str(f->fields, "owner"));
-    add_parameter(&path, "status", f->failed ? image_status_name(IMAGE_QUEUED) : f->status);
-    add_parameter(&path, "disk_format", f->format);
-    json_array_foreach(json_arr(f->fields, "tags"), i, tag)
-    {
-        add_parameter(&path, "tag", json_string_value(tag));
-    }
+    const char *usual = f->pending || f->member != NULL ? "shared" : f->all ? "all" : NULL;
+    json_auto_t *offered = f->member != NULL ? offered_to(cli, f->member) : NULL;
+    const char *visibility =
+        offered != NULL ? json_string_value(offered) : json_str_or(f->fields, "visibility", usual);
+    char_auto_t *path = filter_query_path(f, visibility, hidden);
+    c->asks_members = f->member != NULL && offered == NULL;
     /* The API sends the newest first. */
     c->wanted = f->order.count == 0 && !f->unused ? f->limit : INT64_MAX;
-    return images_walk(cli, tsr_need(path.failed ? NULL : path.data), "images", consider, c);
+    return images_walk(cli, path, "images", consider, c);
 }
 
 static bool is_needed(const struct filter *f, const json_t *image)

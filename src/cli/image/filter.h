@@ -10,6 +10,7 @@
 struct filter {
     const char *text, *status, *format, *kind, *age; /* NULL: any */
     json_t *fields;                                  /* as of fields_take */
+    const char *member; /* only the images that are shared with this project's id, or NULL */
     bool all, pending, wrong, deleted, unused;
     struct in_use *use;
     bool impossible;   /* a property must have two values */

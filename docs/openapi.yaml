@@ -3458,6 +3458,10 @@ paths:
       - {name: marker, in: query, schema: {type: integer, minimum: 1}}
       - {name: since, in: query, schema: {type: string, format: date-time}}
       - {name: about, in: query, schema: {type: string, enum: [images, cluster]}}
+      - name: image
+        in: query
+        description: List only the events of this image, and the warnings that name it. The image may be deleted.
+        schema: {type: string, format: uuid}
       - name: after
         in: query
         description: List the events after this one, oldest first.
@@ -4253,11 +4257,28 @@ components:
         project_id: {type: [string, 'null']}
         request_id: {type: [string, 'null']}
         host: {type: [string, 'null']}
+        user_domain: {type: [string, 'null'], description: 'The name of the user''s domain, unless that is the default one.'}
+        actor: {type: [string, 'null'], description: 'Who acted: USER, USER@DOMAIN, or the host on which the command ran without a login.'}
         changed: {type: array, items: {type: string}, description: The fields that image.updated is about.}
+        old: {$ref: '#/components/schemas/EventValues'}
+        new: {$ref: '#/components/schemas/EventValues'}
+        version:
+          type: string
+          enum: [published, replaced, restored, withdrawn]
+          description: What image.updated has done to this version. A rollback withdraws one version, and restores another.
         images: {type: array, items: {type: string}, description: As in the warning of warning.raised.}
         disk: {type: string, description: As in the warning of warning.raised.}
         reason: {type: string, description: As in the warning of warning.raised.}
         detail: {type: string, description: 'Why an upload has failed, or as in the warning of warning.raised.'}
+    EventValues:
+      type: object
+      description: Those of these fields of an image that have changed. Only administrators get the former owner.
+      properties:
+        name: {type: [string, 'null']}
+        visibility: {type: string}
+        os_hidden: {type: boolean}
+        owner: {type: [string, 'null']}
+        owner_name: {type: string}
     Host:
       type: object
       required: [id, raft_id, name, state, raft_role, zone, version, api_url, peer_address, raft_address, roles, leader]

@@ -156,11 +156,16 @@ struct http_notes {
     bool probe;                  /* a health check, for which 503 is an answer and no failure */
     char client[HTTP_NOTE_TEXT]; /* "": the other end of the connection */
     char user[HTTP_NOTE_TEXT], user_name[HTTP_NOTE_TEXT], project[HTTP_NOTE_TEXT];
+    char image[HTTP_NOTE_TEXT]; /* whose bytes the client gets, unless the request fails */
+    char link[HTTP_NOTE_TEXT];  /* its id. The user has then only made that link. */
+    char cache[HTTP_NOTE_TEXT]; /* the name of the cache that gets a grant */
     char cause[ERR_MSG_SIZE];
 };
 struct http_notes *http_notes(struct http_req *req);
 void http_note_user(struct http_req *req, const char *user, const char *user_name,
                     const char *project);
+/* Makes the request a transfer that gives the client the bytes of that image. */
+void http_note_image(struct http_req *req, const char *id);
 /* Says why the request fails or is cut. The first cause counts. */
 void http_note_cause(struct http_req *req, const char *cause);
 

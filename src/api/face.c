@@ -33,6 +33,7 @@ int api_new(const struct api_options *options, struct api **out)
     }
     a->o = *options;
     api_turns_init(&a->turns, options->loop);
+    access_init(&a->grants, options->loop);
     *out = a;
     return 0;
 }
@@ -69,6 +70,9 @@ bool api_busy(const struct api *api)
 
 void api_free(struct api *api)
 {
+    if (api != NULL) {
+        access_close(&api->grants);
+    }
     free(api);
 }
 

@@ -71,7 +71,7 @@ void api_note_caller(const struct api_req *r, const struct caller *caller)
     http_note_user(r->http, caller->user_id, caller->user_name, caller->project_id);
     if (r->route != NULL) {
         enum request_kind kind = api_request_kind(r->route);
-        notes->transfer = kind == REQUEST_upload || kind == REQUEST_download;
+        notes->transfer |= kind == REQUEST_upload || kind == REQUEST_download;
         notes->probe = str_starts(r->route->pattern, "/health");
     }
 }

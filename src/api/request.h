@@ -3,11 +3,13 @@
 #define API_REQUEST_H
 
 #include "api/face.h"
+#include "http/access.h"
 
 struct api {
     struct api_options o;
     struct scrape *scrape; /* metrics.c: the requests that wait for a status, or NULL */
     struct api_turns turns;
+    struct access_log grants; /* caches ask for them without HTTP */
     size_t live; /* requests whose memory is in use; some live longer than their connection */
 };
 

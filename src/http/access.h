@@ -2,6 +2,7 @@
 #ifndef HTTP_ACCESS_H
 #define HTTP_ACCESS_H
 
+#include "tessera/base/json.h"
 #include "tessera/http.h"
 
 enum {
@@ -10,6 +11,7 @@ enum {
     /* lines for one source in one window */
     ACCESS_FAILURES_MAX = 50,
     ACCESS_TRANSFERS_MAX = 500,
+    ACCESS_IMAGES_A_LINE = 64, /* in a summary */
 };
 
 /* The requests of one client address with one status. */
@@ -18,6 +20,7 @@ struct access_source {
     int status;
     bool failed;
     unsigned logged, omitted;
+    json_t *images; /* its keys are the images that the omitted requests got; or NULL */
 };
 
 struct access_log {
@@ -42,5 +45,9 @@ void access_close(struct access_log *log);
 void access_write(struct access_log *log, const struct access_entry *entry);
 /* A connection has failed before it brought a request. */
 void access_write_refusal(struct access_log *log, const char *peer, int status, const char *why);
+/* A cache may now read an image, for the user in @notes or for an order to warm it. It has named
+ * the id of its client's @request, which may be any text. */
+void access_write_grant(struct access_log *log, const struct http_notes *notes,
+                        const char *request);
 
 #endif

@@ -236,6 +236,12 @@ void http_note_user(struct http_req *req, const char *user, const char *user_nam
     (void)str_copy(notes->project, sizeof(notes->project), project);
 }
 
+void http_note_image(struct http_req *req, const char *id)
+{
+    req->notes.transfer = true;
+    (void)str_copy(req->notes.image, sizeof(req->notes.image), id);
+}
+
 void http_note_cause(struct http_req *req, const char *cause)
 {
     if (req->notes.cause[0] == '\0') {

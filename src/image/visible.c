@@ -255,7 +255,7 @@ static int protect_update(struct meta_view *view, const struct caller *caller, j
     if (json_array_size(changed) == 0) {
         return 0;
     }
-    json_t *text = event_text_updated(json_obj(event, "object"), changed);
+    json_t *text = event_text_updated(json_obj(event, "object"), event);
     return json_object_set_new(event, "text", text) == 0 ? 1 : TSR_ENOMEM;
 }
 

@@ -18,11 +18,17 @@ static bool has_method(const json_t *task, const char *name)
     return strcmp(json_str_or(method_of(task), "name", ""), name) == 0;
 }
 
+const char *import_task_original_of(const json_t *method)
+{
+    const char *url = json_str_or(method, "uri", "");
+    bool copies = strcmp(json_str_or(method, "name", ""), "web-download") == 0 &&
+                  str_starts(url, IMPORT_TASK_OWN_SCHEME);
+    return copies ? strrchr(url, '/') + 1 : NULL;
+}
+
 const char *import_task_original(const json_t *task)
 {
-    const char *url = json_str_or(method_of(task), "uri", "");
-    bool copies = has_method(task, "web-download") && str_starts(url, IMPORT_TASK_OWN_SCHEME);
-    return copies ? strrchr(url, '/') + 1 : NULL;
+    return import_task_original_of(method_of(task));
 }
 
 const char *import_task_why_bound(const json_t *task)

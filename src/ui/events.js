@@ -20,7 +20,37 @@ export async function readEvents() {
 /** The versions of an image have one name, so the end of its ID tells them apart. */
 const endOfId = (e) => (e.object?.type === 'image' && e.object.id ? ` [${e.object.id.slice(-8)}]` : '');
 
-export const row = (e) => html`<li><time>${moment(e.at)}</time><span>${e.text}${endOfId(e)}${e.user ? html` <small class="mut">${e.user}</small>` : nothing}</span></li>`;
+const NAME_IN_TEXT = 48; // characters, after which a text cuts a name off
+
+function withWholeName(text, name) {
+  const characters = [...(name ?? '')];
+  const cut = `"${characters.slice(0, NAME_IN_TEXT).join('')}..."`;
+  return characters.length > NAME_IN_TEXT ? text.replaceAll(cut, () => `"${name}"`) : text;
+}
+
+/** What a row says of an event, which is also what the search finds. `more` is the actor's tooltip. */
+function describe(e) {
+  const renamed = e.old?.name && e.new?.name; // both may begin alike, so the text cannot be completed
+  const former = e.old?.owner ? ` Its former owner was ${e.old.owner_name ?? e.old.owner}.` : '';
+  const user = [e.user_id && `User ${e.user_id}`, e.project && `in project ${e.project}`].filter(Boolean).join(' ');
+  return {
+    text: `${renamed ? e.text : withWholeName(e.text, e.object?.name)}${former}${endOfId(e)}`,
+    actor: e.actor ?? e.user ?? e.host, // the previous release sends no actor
+    more: user || (e.host ? 'Somebody used the command on this host, without a login' : ''),
+    unsaid: [e.kind, e.request_id, e.object?.id, e.object?.name, e.old?.name, e.old?.owner, e.user_id, e.project],
+  };
+}
+
+export function row(e) {
+  const { text, actor, more } = describe(e);
+  const by = actor ? html` <small class="mut" title=${more}>${actor}</small>` : nothing;
+  return html`<li><time>${moment(e.at)}</time><span>${text}${by}</span></li>`;
+}
+
+function wordsAbout(e) {
+  const { text, actor, unsaid } = describe(e);
+  return searchable([text, actor, ...unsaid]);
+}
 
 // ---- all events -------------------------------------------------------------------------------
 
@@ -30,7 +60,7 @@ const PERIODS = [['', 'Any time'], ['1', 'Last hour'], ['24', 'Last day'], ['168
 const KINDS = {
   Images: /^image\./,
   Failures: /failed$|^host\.down|^warning\.raised/,
-  Hosts: /^(host|leader|endpoint|disk)\./,
+  Hosts: /^(host|leader|endpoint|disk)\.|^cluster\.(taken_over|recovered)$/,
   Warnings: /^warning\./,
   'Users and projects': /^(user|project|domain|role|credential|quota)\./,
 };
@@ -46,7 +76,7 @@ function matching() {
   const { q = '', kind } = place.params;
   const words = wordsOf(q);
   const has = (text) => words.every((word) => hasWord(text, word));
-  const hasWords = (e) => !words.length || has(searchable([e.text, e.kind, e.user, e.project, e.request_id, e.object?.id]));
+  const hasWords = (e) => !words.length || has(wordsAbout(e));
   return (log.list ?? []).filter((e) => isRecent(e) && (!Object.hasOwn(KINDS, kind) || KINDS[kind].test(e.kind)) && hasWords(e));
 }
 

@@ -7,8 +7,8 @@
 
 #include "tessera/identity.h"
 
-/* Returns {user, user_id, project, project_id, request_id, host}, as far as they are known. NULL:
- * there is no memory, or nothing is known. */
+/* Returns {user, user_id, user_domain, project, project_id, request_id, host}, as far as they are
+ * known. The default domain is left out. NULL: there is no memory, or nothing is known. */
 json_t *asker_of(const struct caller *caller);
 /* Copies what is known of the asker into @caller, for a part of the request that runs later. */
 void asker_read(const json_t *who, struct caller *caller);

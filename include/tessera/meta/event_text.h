@@ -7,8 +7,8 @@
 
 /* Each returns a new reference, or NULL without memory. @object has the image's id and name. */
 
-/* image.updated; @changed lists the fields. */
-json_t *event_text_updated(const json_t *object, const json_t *changed);
+/* image.updated. @change has the event's `changed`, and maybe its `old`, `new` and `version`. */
+json_t *event_text_updated(const json_t *object, const json_t *change);
 /* image.upload_failed, without its detail. */
 json_t *event_text_no_data(const json_t *object);
 

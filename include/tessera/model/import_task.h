@@ -14,6 +14,8 @@
 /* The id of the image that the task says it copies, or NULL. An administrator can give a task any
  * input, so this does not prove that anybody may download that image. */
 const char *import_task_original(const json_t *task);
+/* The same for the `method` of a request for an import. */
+const char *import_task_original_of(const json_t *method);
 
 /* Some imports depend on what only the process that took the request knows. Returns why such a one
  * ends with that process, or NULL. */

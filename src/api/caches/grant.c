@@ -31,6 +31,23 @@ struct granting {
     struct err err;
 };
 
+/* A renewal only lets a download go on, which has its line already. */
+static void log_grant(const struct granting *g)
+{
+    const struct cache_call *call = g->call;
+    const struct caller *caller = &g->check.caller;
+    struct http_notes notes = {.transfer = true};
+    if (json_str(call->head, "grant") != NULL) {
+        return;
+    }
+    (void)str_copy(notes.image, sizeof(notes.image), g->terms.image);
+    (void)str_copy(notes.cache, sizeof(notes.cache), json_str_or(call->cache, "name", "?"));
+    (void)str_copy(notes.user, sizeof(notes.user), caller->user_id);
+    (void)str_copy(notes.user_name, sizeof(notes.user_name), caller->user_name);
+    (void)str_copy(notes.project, sizeof(notes.project), caller->project_id);
+    access_write_grant(&call->api->grants, &notes, json_str_or(call->head, "request_id", ""));
+}
+
 static void end_with(struct granting *g, int status, struct peer_bytes manifest)
 {
     if (!g->call->current && !g->certain && (status == TSR_ENOENT || status == TSR_ECONFLICT)) {
@@ -41,6 +58,9 @@ static void end_with(struct granting *g, int status, struct peer_bytes manifest)
                : err_http_status(status) < 500 ? METRIC_grants_refused
                                                : METRIC_grants_failed,
                1);
+    if (status == 0) {
+        log_grant(g);
+    }
     cache_call_end(g->call, status, manifest, &g->err);
     json_decref(g->record);
     free(g->check.other_roles);

@@ -440,6 +440,7 @@ void api_image_send(struct api_req *r, const json_t *record)
     char text[80];
     const char *range = range_of(r, text, sizeof(text));
     struct image_download *d = NULL;
+    http_note_image(r->http, json_str_or(record, "id", ""));
     if (!prefer_ok(r)) {
         api_errorf(r, TSR_EINVAL, "A store named by prefer does not exist.");
         return;

@@ -11,6 +11,7 @@
 #include "tessera/image/ceph.h"
 #include "tessera/image/import.h"
 #include "tessera/image/visible.h"
+#include "tessera/model/import_task.h"
 
 /* --- import --------------------------------------------------------------------------------- */
 
@@ -79,6 +80,10 @@ static void import_run(struct api_req *r)
     bool fetches = strcmp(method, "web-download") == 0 || strcmp(method, "glance-download") == 0;
     if (fetches && image_awaits_abort(r, r->args[0], import_run)) {
         return;
+    }
+    const char *original = import_task_original_of(json_obj(r->body, "method"));
+    if (original != NULL) {
+        http_note_image(r->http, original);
     }
     api_hold(r);
     image_import_start(r->o->image, &options);

@@ -9,10 +9,12 @@
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
+#include "tessera/base/id.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/image/visible.h"
+#include "tessera/meta/directory.h"
 #include "tessera/meta/events.h"
 #include "tessera/meta.h"
 
@@ -50,13 +52,48 @@ static const char *text_for_owner(const json_t *event)
     return json_str(event, "text");
 }
 
+/* Events that a host of the previous release has noted lack the domain, and so do those of tasks. A
+ * user never moves to another domain. Returns a new reference, or NULL for the default domain. */
+static json_t *domain_of_user(struct meta_view *view, const json_t *event)
+{
+    const char *id = json_str(event, "user_id");
+    json_auto_t *user = NULL, *domain = NULL;
+    if (json_str(event, "user_domain") != NULL) {
+        return json_incref(json_object_get(event, "user_domain"));
+    }
+    if (id == NULL || meta_dir_get(view, DIR_USER, id, &user) != 0) {
+        return NULL;
+    }
+    const char *domain_id = json_str_or(user, "domain_id", "default");
+    if (strcmp(domain_id, "default") == 0) {
+        return NULL;
+    }
+    (void)meta_dir_get(view, DIR_DOMAIN, domain_id, &domain);
+    return json_string(json_str_or(domain, "name", domain_id));
+}
+
+/* Adds the words by which the command and the page say who acted. They come from what is @shown. */
+static void put_actor(struct meta_view *view, const json_t *event, json_t *shown)
+{
+    const char *user = json_str_or(shown, "user", json_str(shown, "user_id"));
+    json_auto_t *domain = user != NULL ? domain_of_user(view, event) : NULL;
+    if (domain != NULL) {
+        (void)json_object_set_new(shown, "actor",
+                                  json_sprintf("%s@%s", user, json_string_value(domain)));
+    } else {
+        (void)json_set_str(shown, "actor", user != NULL ? user : json_str(shown, "host"));
+    }
+    (void)json_set_str(shown, "user_domain", json_string_value(domain));
+}
+
 /* A project sees the events of its own images. It sees who did it only if that is one of its own
- * users, and it sees no hosts. */
-static json_t *event_shown(const json_t *event, const char *project)
+ * users, and it sees no hosts and no former owner. */
+static json_t *event_shown(struct meta_view *view, const json_t *event, const char *project)
 {
     static const char *const texts[] = {"user",       "user_id",    "project",
                                         "project_id", "request_id", "host"};
-    static const char *const optional[] = {"changed", "images", "disk", "reason", "detail"};
+    static const char *const optional[] = {"changed", "old",  "new",    "version",
+                                           "images",  "disk", "reason", "detail"};
     char at[TIME_TEXT];
     time_format_micros(json_int(event, "at", 0), at);
     bool own = project == NULL || strcmp(json_str_or(event, "project_id", ""), project) == 0;
@@ -77,6 +114,11 @@ static json_t *event_shown(const json_t *event, const char *project)
             (void)json_object_set(out, optional[i], value);
         }
     }
+    if (project != NULL) {
+        (void)json_object_del(json_obj(out, "old"), "owner");
+        (void)json_object_del(json_obj(out, "old"), "owner_name");
+    }
+    put_actor(view, event, out);
     return redact_json(out); /* older versions stored passwords in texts */
 }
 
@@ -100,7 +142,7 @@ static int page_step(struct api_steps *steps)
     int rv = meta_events_read(steps->view, &part, &list, &p->next);
     json_array_foreach(list, i, event)
     {
-        json_auto_t *shown = event_shown(event, q->project);
+        json_auto_t *shown = event_shown(steps->view, event, q->project);
         char_auto_t *text = shown != NULL ? json_text(shown, NULL) : NULL;
         rv = text != NULL ? rv : TSR_ENOMEM;
         (void)buf_append_str(&p->text, p->text.size == 0 ? "{\"events\":[" : ",");
@@ -149,7 +191,7 @@ static void page_start(struct api_req *r, const struct meta_event_query *q)
         return;
     }
     p->steps = (struct api_steps){.r = r, .view = view, .step = page_step, .end = page_end};
-    p->query = *q; /* its project is that of the caller, which exists as long as the request */
+    p->query = *q; /* its texts exist as long as the request */
     api_steps_start(&p->steps);
 }
 
@@ -237,7 +279,7 @@ static void follow(struct api_req *r, const struct meta_event_query *q, int64_t 
         return;
     }
     f->r = r;
-    f->query = *q; /* its project is that of the caller, which exists as long as the request */
+    f->query = *q; /* its texts exist as long as the request */
     f->until_ms = loop_now_ms(r->o->loop) + (uint64_t)wait_s * 1000;
     f->watch = (struct meta_watch){.loop = r->o->loop, .cb = on_events, .arg = f};
     r->state = f;
@@ -288,6 +330,11 @@ static bool query_read(struct api_req *r, struct meta_event_query *q, int64_t *w
     }
     if (since != NULL && time_parse(since, &q->since_us) != 0) {
         api_errorf(r, TSR_EINVAL, "since must be a time like 2026-01-31T12:00:00Z.");
+        return false;
+    }
+    q->image = api_param(r, "image");
+    if (q->image != NULL && !uuid_valid(q->image)) {
+        api_errorf(r, TSR_EINVAL, "image must be the whole ID of an image.");
         return false;
     }
     q->limit = (size_t)limit;

@@ -186,6 +186,8 @@ static void get_manifest(struct api_req *r)
     } else if (info.empty) {
         api_empty(r, 204);
     } else {
+        /* A mirror or a backup that has the chunks already needs nothing else. */
+        http_note_image(r->http, r->args[0]);
         search_begin(r, record);
     }
 }

@@ -8,8 +8,10 @@
 
 #include "cli/cli.h"
 #include "cli/health/commands.h"
+#include "cli/health/event_image.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/buf.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
@@ -22,6 +24,7 @@ enum {
     WIDTH = 80,
     WHO_WIDTH = 12,
     TEXT_AT = 19 + 2 + WHO_WIDTH + 2, /* behind time and user */
+    TEXT_LEAST = 20,                  /* columns behind a long name */
     ID_END = 8,
     WAIT_S = 20,
     PAUSE_S = 2,
@@ -30,7 +33,8 @@ enum {
 struct listing {
     struct cli *cli;
     int64_t limit;
-    char filter[160]; /* further parameters of the query */
+    char filter[160];         /* further parameters of the query */
+    char image[CLI_IMAGE_ID]; /* "": any */
 };
 
 /* --- one event ------------------------------------------------------------------------------- */
@@ -62,20 +66,37 @@ static const char *id_end(const json_t *object)
     return named_image ? id + strlen(id) - ID_END : NULL;
 }
 
+static void describe(const json_t *event, struct buf *out)
+{
+    const json_t *old = json_obj(event, "old");
+    const char *end = id_end(json_obj(event, "object"));
+    (void)buf_append_str(out, json_str_or(event, "text", ""));
+    if (json_str(old, "owner") != NULL) {
+        (void)buf_printf(out, " Its former owner was %s.",
+                         json_str_or(old, "owner_name", json_str(old, "owner")));
+    }
+    if (end != NULL) {
+        (void)buf_printf(out, " [%s]", end);
+    }
+}
+
+/* A long name is not cut, because its end may be all that tells two users apart. */
 static void put_event(const json_t *event)
 {
-    const char *at = json_str_or(event, "at", "-"), *text = json_str_or(event, "text", "");
-    const char *end = id_end(json_obj(event, "object"));
-    json_auto_t *with_id = end != NULL ? tsr_need(json_sprintf("%s [%s]", text, end)) : NULL;
-    text = with_id != NULL ? json_string_value(with_id) : text;
-    const char *user = json_str(event, "user"), *host = json_str(event, "host");
-    const char *who = user != NULL ? user : host != NULL ? host : "-"; /* or over its socket */
-    size_t size;
-    (void)printf("%.10s %.8s  ", at, strlen(at) > 18 ? at + 11 : "");
-    print_column(who, WHO_WIDTH);
-    (void)printf("  ");
+    buf_auto_t description = {0};
+    describe(event, &description);
+    const char *at = json_str_or(event, "at", "-"), *text = tsr_need(description.data);
+    /* The previous release sends no actor. */
+    const char *who =
+        json_str_or(event, "actor", json_str_or(event, "user", json_str_or(event, "host", "-")));
+    char_auto_t *safe = text_replace_controls(tsr_need(strdup(who)), ' ');
+    size_t who_width = text_width(safe) > WHO_WIDTH ? text_width(safe) : WHO_WIDTH;
+    size_t excess = who_width - WHO_WIDTH, room = WIDTH - TEXT_AT;
+    size_t first_room = excess + TEXT_LEAST < room ? room - excess : TEXT_LEAST;
+    (void)printf("%.10s %.8s  %s%*s  ", at, strlen(at) > 18 ? at + 11 : "", safe,
+                 (int)(who_width - text_width(safe)), "");
     for (bool first = true; first || *text != '\0'; first = false) {
-        size = line_of(text, WIDTH - TEXT_AT);
+        size_t size = line_of(text, first ? first_room : room);
         (void)printf("%*s", first ? 0 : TEXT_AT, "");
         put_text(text, size);
         (void)putchar('\n');
@@ -85,6 +106,17 @@ static void put_event(const json_t *event)
 }
 
 /* --- the newest ------------------------------------------------------------------------------ */
+
+/* A host of the previous release ignores the parameter `image`. */
+static void drop_others(const struct listing *l, json_t *events)
+{
+    for (size_t i = l->image[0] != '\0' ? json_array_size(events) : 0; i-- > 0;) {
+        char_auto_t *text = tsr_need(json_text(json_array_get(events, i), NULL));
+        if (strstr(text, l->image) == NULL) {
+            (void)json_array_remove(events, i);
+        }
+    }
+}
 
 /* Up to the limit, into @list, the oldest first. */
 static int read_list(const struct listing *l, json_t *list)
@@ -100,6 +132,7 @@ static int read_list(const struct listing *l, json_t *list)
         (void)snprintf(path, sizeof(path), "/v1/events?limit=%lld%s%s",
                        (long long)(left < PAGE ? left : PAGE), l->filter, marker);
         rv = cli_call(l->cli, "GET", path, NULL, &page);
+        drop_others(l, json_arr(page, "events"));
         json_array_foreach(json_arr(page, "events"), i, event)
         {
             (void)json_array_insert(list, 0, event);
@@ -148,6 +181,7 @@ static int follow(const struct listing *l, int64_t after)
                        WAIT_S, l->filter);
         int status = connection_try(&l->cli->conn, "GET", path, NULL, &page);
         if (status == 200) {
+            drop_others(l, json_arr(page, "events"));
             put_events(l->cli, json_arr(page, "events"));
             after = json_int(page, "next", after);
             rv = fflush(stdout) == 0 ? CLI_OK : CLI_FAILED; /* nobody reads on */
@@ -186,12 +220,12 @@ static int since_of(const char *text, char out[64])
     return 0;
 }
 
-static int options_read(struct listing *l)
+static int options_read(struct listing *l, bool of_image)
 {
     const char *since = cli_option(l->cli, "--since"), *limit = cli_option(l->cli, "--limit");
     const char *about = cli_option(l->cli, "--about");
     char from[64] = "";
-    l->limit = since != NULL ? 100000 : 30;
+    l->limit = since != NULL || of_image ? 100000 : 30;
     if (since != NULL && since_of(since, from) != 0) {
         (void)fprintf(stderr, "tessera: --since takes 30m, 12h, 7d or 2026-01-31T12:00:00Z\n");
         return CLI_USAGE;
@@ -208,6 +242,14 @@ static int options_read(struct listing *l)
     return CLI_OK;
 }
 
+static int choose_image(struct listing *l, const char *word)
+{
+    size_t used = strlen(l->filter);
+    int rv = event_image_find(l->cli, word, l->image);
+    (void)snprintf(l->filter + used, sizeof(l->filter) - used, "&image=%.36s", l->image);
+    return rv;
+}
+
 /* The id of the newest event of all. */
 static int newest(struct cli *cli, int64_t *out)
 {
@@ -222,11 +264,15 @@ int cmd_event_list(struct cli *cli)
     struct listing l = {.cli = cli};
     bool follows = cli_flag(cli, "--follow");
     int64_t after = 0;
-    int rv = options_read(&l);
+    const char *image = cli_option(cli, "--image");
+    int rv = options_read(&l, image != NULL);
     if (rv != CLI_OK || cli->argc != 0) {
         return CLI_USAGE;
     }
     rv = cli_connect(cli);
+    if (rv == CLI_OK && image != NULL) {
+        rv = choose_image(&l, image);
+    }
     if (rv != CLI_OK) {
         return rv;
     }
@@ -249,6 +295,11 @@ int cmd_event_list(struct cli *cli)
         (void)fflush(stdout);
     }
     if (!follows) {
+        if (image != NULL && json_array_size(list) == 0) {
+            (void)fputs("tessera: there is no such event that you may see. Only the image's owner "
+                        "and administrators see its events, and old ones are not kept\n",
+                        stderr);
+        }
         return rv;
     }
     int64_t last = json_int(json_array_get(list, json_array_size(list) - 1), "id", 0);

@@ -45,12 +45,15 @@ const struct cli_command cli_health_commands[] = {
             CLI_VALUE("--since", "TIME",
                       "Begin at this age or time: 30m, 12h, 7d or 2026-01-31T12:00:00Z"),
             CLI_VALUE("--limit", "N",
-                      "Show only the newest N events (default without --since: 30)"),
+                      "Show only the newest N (default: 30, or all with --since or --image)"),
+            CLI_VALUE("--image", "IMAGE",
+                      "Show only the events of this image, even if it is deleted"),
             CLI_VALUE("--about", "images|cluster",
                       "Show only events of images, or only the others"),
             CLI_FLAG("--follow", "Keep running, and print new events as they happen")),
-        .examples = CLI_EXAMPLES("tessera event list --since 12h --about images",
-                                 "tessera event list --follow"),
+        .examples =
+            CLI_EXAMPLES("tessera event list --since 12h --about images",
+                         "tessera event list --image debian-13", "tessera event list --follow"),
         .run = cmd_event_list,
     },
     {

@@ -94,12 +94,22 @@ static bool take_download(void *role, struct http_req *req)
     return !r->reporter.removed && cache_download(r->cache, req);
 }
 
+/* Only a host knows the image of a link. Its line has the same request id, but the cache's address.
+ */
 static void note_kind(struct http_req *req)
 {
     const char *path = http_path(req), *last = strrchr(path, '/');
     struct http_notes *notes = http_notes(req);
+    bool file = last != NULL && strcmp(last, "/file") == 0;
+    bool compressed = last != NULL && strcmp(last, "/compressed") == 0;
     notes->probe = str_starts(path, "/health");
-    notes->transfer = last != NULL && (strcmp(last, "/file") == 0 || strcmp(last, "/stage") == 0);
+    notes->transfer = file || (last != NULL && strcmp(last, "/stage") == 0) ||
+                      str_starts(path, "/v1/links/") || str_starts(path, "/v1/downloads/");
+    if ((file || compressed) && http_method(req) == HTTP_METHOD_GET && last - path > UUID_TEXT) {
+        char id[UUID_TEXT + 1];
+        (void)str_copy(id, sizeof(id), last - UUID_TEXT);
+        http_note_image(req, id);
+    }
 }
 
 static void handle(void *role, struct http_req *req)

@@ -73,18 +73,76 @@ void event_put_rights(const struct event_change *c, const json_t *image, json_t 
 
 /* --- the events ------------------------------------------------------------------------------ */
 
+static bool differs(const json_t *old, const json_t *next, const char *member)
+{
+    return strcmp(json_str_or(old, member, ""), json_str_or(next, member, "")) != 0;
+}
+
+/* What the change means for the versions of the image's name, or NULL. */
+static const char *version_step(const json_t *old, const json_t *next)
+{
+    const json_t *was = json_obj(old, "props"), *is = json_obj(next, "props");
+    const char *state = differs(was, is, VERSION_STATE) ? json_str_or(is, VERSION_STATE, "") : "";
+    if (old == NULL || next == NULL) {
+        return NULL;
+    }
+    if (json_bool(next, "os_hidden", false)) {
+        return strcmp(state, "withdrawn") == 0 ? "withdrawn"
+               : strcmp(state, "earlier") == 0 ? "replaced"
+                                               : NULL;
+    }
+    if (strcmp(state, "restored") == 0) {
+        return "restored";
+    }
+    bool dated = json_str(is, VERSION_PUBLISHED) != NULL && differs(was, is, VERSION_PUBLISHED);
+    return dated ? "published" : NULL;
+}
+
+/* A project may be gone when somebody reads the event. */
+static void put_owner_name(const struct event_change *c, json_t *values)
+{
+    json_auto_t *project = event_entry(c->a, DIR_PROJECT, json_str(values, "owner"));
+    if (json_str(project, "name") != NULL) {
+        (void)json_set_str(values, "owner_name", json_str(project, "name"));
+    }
+}
+
+/* Adds `old` and `new` to @fields. They have no properties, because those can be protected. */
+static void put_values(const struct event_change *c, json_t *fields)
+{
+    static const char *const names[] = {"name", "visibility", "owner", "os_hidden"};
+    json_auto_t *old = json_object(), *next = json_object();
+    for (size_t i = 0; i < array_len(names); i++) {
+        json_t *was = json_object_get(c->old, names[i]), *is = json_object_get(c->next, names[i]);
+        if (was != NULL && is != NULL && !json_equal(was, is)) {
+            (void)json_object_set_new(old, names[i], json_deep_copy(was));
+            (void)json_object_set_new(next, names[i], json_deep_copy(is));
+        }
+    }
+    if (json_object_size(old) > 0) {
+        put_owner_name(c, old);
+        put_owner_name(c, next);
+        (void)json_object_set(fields, "old", old);
+        (void)json_object_set(fields, "new", next);
+    }
+}
+
 static void tell_changed(const struct event_change *c, const struct event_object *o)
 {
-    json_t *changed = event_text_changed(c->old, c->next);
-    json_t *object = json_pack("{s:s?,s:s?}", "id", o->id, "name", o->name);
-    json_t *text = event_text_updated(object, changed);
-    if (json_array_size(changed) > 0 && text != NULL) {
-        (void)json_object_set(o->fields, "changed", changed);
+    json_auto_t *changed = event_text_changed(c->old, c->next);
+    json_auto_t *object = json_pack("{s:s?,s:s?}", "id", o->id, "name", o->name);
+    const char *step = version_step(c->old, c->next);
+    if (json_array_size(changed) == 0) {
+        return;
+    }
+    (void)json_object_set(o->fields, "changed", changed);
+    if (step != NULL) {
+        (void)json_set_str(o->fields, "version", step);
+    }
+    json_auto_t *text = event_text_updated(object, o->fields);
+    if (text != NULL) {
         event_tell(c, "image.updated", o, "%s", json_string_value(text));
     }
-    json_decref(text);
-    json_decref(object);
-    json_decref(changed);
 }
 
 /* The state of the image's data has changed. */
@@ -110,11 +168,6 @@ static void tell_status(const struct event_change *c, const struct event_object 
     }
 }
 
-static bool differs(const json_t *old, const json_t *next, const char *member)
-{
-    return strcmp(json_str_or(old, member, ""), json_str_or(next, member, "")) != 0;
-}
-
 /* Whether the image was deleted or undeleted, or has other readers now. */
 static bool changes_access(const json_t *old, const json_t *next)
 {
@@ -137,7 +190,9 @@ void event_of_image(const struct event_change *c)
                              .owner = json_str(image, "owner"),
                              .image = image,
                              .fields = json_object(),
-                             .audited = changes_access(c->old, c->next)};
+                             .audited = changes_access(c->old, c->next) ||
+                                        version_step(c->old, c->next) != NULL};
+    put_values(c, o.fields);
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     if (c->old == NULL) {
         event_tell(c, "image.created", &o, "Image \"%s\" was created.", name);

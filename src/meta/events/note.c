@@ -81,7 +81,8 @@ static void put_host(struct apply *a, json_t *note, int64_t id)
 /* Adds who asked for it: the command says so, or the task that it ends. */
 static void put_who(const struct event_change *c, json_t *note)
 {
-    static const char *const texts[] = {"user", "user_id", "project", "project_id", "request_id"};
+    static const char *const texts[] = {"user",    "user_id",    "user_domain",
+                                        "project", "project_id", "request_id"};
     const json_t *who = json_obj(c->cmd, "who");
     const char *task = json_str(json_obj(c->old, "session"), "task");
     json_t *record = NULL;
@@ -118,14 +119,20 @@ static void log_note(const json_t *note)
     char text[2 * NOTE_TEXT], user[NOTE_NAME], request[NOTE_NAME], id[NOTE_NAME], host[NOTE_NAME];
     const json_t *object = json_obj(note, "object");
     bool image = strcmp(json_str_or(object, "type", ""), "image") == 0;
-    log_info("event", "%s request=%s image=%s user=\"%s\" text=\"%s\" user_id=%s via=%s",
+    const char *former = json_str(json_obj(note, "old"), "owner");
+    char owner[NOTE_NAME], rest[NOTE_NAME + 32] = "";
+    if (former != NULL) {
+        (void)snprintf(rest, sizeof(rest), " former_owner=\"%s\"",
+                       quote_log(former, owner, sizeof(owner)));
+    }
+    log_info("event", "%s request=%s image=%s user=\"%s\" text=\"%s\" user_id=%s via=%s%s",
              json_str_or(note, "kind", "?"),
              quote_log(json_str_or(note, "request_id", "-"), request, sizeof(request)),
              image ? json_str_or(object, "id", "-") : "-",
              quote_log(json_str_or(note, "user", ""), user, sizeof(user)),
              quote_log(json_str_or(note, "text", ""), text, sizeof(text)),
              quote_log(json_str_or(note, "user_id", "-"), id, sizeof(id)),
-             quote_log(json_str_or(note, "host", "-"), host, sizeof(host)));
+             quote_log(json_str_or(note, "host", "-"), host, sizeof(host)), rest);
 }
 
 void event_tell(const struct event_change *c, const char *kind, const struct event_object *object,
@@ -153,6 +160,9 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
         return;
     }
     put_who(c, note);
+    if (object->fields != NULL) {
+        (void)json_object_update(note, object->fields);
+    }
     log_note(note);
     if (!grant.kept) {
         json_decref(note);
@@ -160,9 +170,6 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
     }
     if (grant.reserved) {
         (void)json_set_bool(note, "reserved", true);
-    }
-    if (object->fields != NULL) {
-        (void)json_object_update(note, object->fields);
     }
     if (object->owner != NULL) {
         (void)json_set_str(note, "owner", object->owner);
@@ -210,7 +217,10 @@ static bool may_be_audited(const struct event_change *c)
 {
     const json_t *set = json_obj(c->cmd, "set");
     if (strcmp(c->op, "image.update") == 0) {
-        return json_object_get(set, "visibility") != NULL || json_object_get(set, "owner") != NULL;
+        return json_object_get(set, "visibility") != NULL ||
+               json_object_get(set, "owner") != NULL ||
+               json_object_get(json_obj(c->cmd, "props_set"), VERSION_STATE) != NULL ||
+               json_object_get(json_obj(c->cmd, "props_set"), VERSION_PUBLISHED) != NULL;
     }
     return strcmp(c->op, "image.create") != 0 && strcmp(c->op, "image.activate") != 0;
 }

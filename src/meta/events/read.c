@@ -138,12 +138,30 @@ static unsigned next_ring(struct page *p)
     return best;
 }
 
+static bool lacks(const struct meta_text *row, const char *text)
+{
+    return text != NULL && memmem(row->text, row->size, text, strlen(text)) == NULL;
+}
+
+/* An event of a warning lists the images that its text names. */
+static bool names_image(const json_t *event, const char *id)
+{
+    const json_t *object = json_obj(event, "object"), *images = json_arr(event, "images");
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        const char *named = json_string_value(json_array_get(images, i));
+        if (named != NULL && strcmp(named, id) == 0) {
+            return true;
+        }
+    }
+    return strcmp(json_str_or(object, "type", ""), "image") == 0 &&
+           strcmp(json_str_or(object, "id", ""), id) == 0;
+}
+
 /* Adds the row if the query asks for it. False: all further rows are too old. */
 static bool row_add(struct page *p, const struct meta_text *row)
 {
     const struct meta_event_query *q = p->q;
-    if (q->project != NULL &&
-        memmem(row->text, row->size, q->project, strlen(q->project)) == NULL) {
+    if (lacks(row, q->project) || lacks(row, q->image)) {
         return true;
     }
     json_t *event = json_parse(row->text, row->size);
@@ -155,7 +173,8 @@ static bool row_add(struct page *p, const struct meta_text *row)
         p->looked += kept == 0 ? REFUSED_ROWS : 0;
         p->status = kept < 0 ? kept : 0;
     }
-    if (kept == 1) {
+    /* This comes last, because the query's function may have hidden the image. */
+    if (kept == 1 && (q->image == NULL || names_image(event, q->image))) {
         (void)json_object_del(event, "id"); /* of the row */
         (void)json_array_append(p->list, event);
     }

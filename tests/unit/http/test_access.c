@@ -6,12 +6,15 @@
 
 static struct {
     char last[4096];
-    unsigned lines, summarized;
+    unsigned lines, summarized, images; /* images: named in any line */
 } seen;
 
 static void keep(void *arg, enum log_level level, const char *line)
 {
     (void)arg, (void)level;
+    for (const char *at = line; (at = strstr(at, " image=0")) != NULL; at++) {
+        seen.images++;
+    }
     const char *count = strstr(line, "one by one count=");
     if (count != NULL) {
         seen.summarized += (unsigned)atoi(strchr(count, '=') + 1);
@@ -59,7 +62,7 @@ static void a_transfer_has_this_line(void **state)
     reply(200, "data");
     check_str(strstr(seen.last, "client="),
               "client=192.0.2.7:1234 user=u1 user_name=\"Ann\" project=p1 request=r1 method=GET "
-              "path=\"/file\" status=200 received=0 sent=4 ms=50");
+              "path=\"/file\" status=200 received=0 sent=4 ms=50 image=-");
 }
 
 static void the_setting_chooses_the_requests(void **state)
@@ -165,8 +168,10 @@ static void no_text_adds_or_removes_a_field(void **state)
         get(c, "/x");
         http_note_user(wire.req, text, text, text);
         http_note_cause(wire.req, text);
+        http_note_image(wire.req, text);
+        str_copy(http_notes(wire.req)->link, HTTP_NOTE_TEXT, round % 2 == 0 ? "" : text);
         reply(200, "");
-        check_int(fields_outside_quotes(strstr(seen.last, "client=")), 12);
+        check_int(fields_outside_quotes(strstr(seen.last, "client=")), round % 2 == 0 ? 13 : 17);
     }
 }
 
@@ -208,6 +213,32 @@ static void a_flood_from_many_addresses_is_summarized_at_a_stop(void **state)
     check_int(seen.lines + seen.summarized, 1000);
 }
 
+static void fetch(struct conn *c, unsigned image, int status)
+{
+    char id[64];
+    snprintf(id, sizeof(id), "00000000-0000-4000-8000-%012u", image);
+    get(c, "/file");
+    http_note_image(wire.req, id);
+    reply(status, "");
+}
+
+static void a_flood_hides_no_image_and_a_refusal_names_none(void **state)
+{
+    (void)state;
+    enum { IMAGES = 3 * ACCESS_IMAGES_A_LINE + 1 };
+    struct conn *c = client_open();
+    fetch(c, 0, 403);
+    check(logged(" image=-"));
+    for (unsigned i = 0; i < ACCESS_TRANSFERS_MAX + 5 * IMAGES; i++) {
+        fetch(c, i % IMAGES, 200);
+    }
+    check_int(seen.images, ACCESS_TRANSFERS_MAX);
+    wait_ms(ACCESS_WINDOW_MS);
+    check_int(seen.summarized, 5 * IMAGES);
+    check_int(seen.images, ACCESS_TRANSFERS_MAX + IMAGES);
+    check_int(seen.lines, 1 + ACCESS_TRANSFERS_MAX + 3); /* the count's line has the first images */
+}
+
 #define access_test(f) cmocka_unit_test_setup_teardown(f, setup, wire_teardown)
 
 int main(void)
@@ -219,6 +250,7 @@ int main(void)
         access_test(secrets_are_hidden_on_any_path_and_ids_are_not),
         access_test(no_text_adds_or_removes_a_field),
         access_test(a_flood_is_summarized_and_hides_nothing_else),
+        access_test(a_flood_hides_no_image_and_a_refusal_names_none),
         access_test(a_flood_from_many_addresses_is_summarized_at_a_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

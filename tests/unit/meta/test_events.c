@@ -67,11 +67,81 @@ static void projects_see_their_images(void **state)
     check_int(json_array_size(list), 4); /* the newest first; the member goes with its image */
     check_str(kind_at(list, 0), "image.deleted");
     check_str(kind_at(list, 1), "image.shared");
-    check_str(json_str_or(json_array_get(list, 2), "text", ""), "Image \"x y\" was changed: name.");
+    check_str(json_str_or(json_array_get(list, 2), "text", ""),
+              "Image \"x y\" was changed: name from \"image 1\" to \"x y\".");
     check_str(kind_at(list, 3), "image.created");
     json_decref(list);
     list = read_events(&s, (struct meta_event_query){.rings = {[EVENTS_CLUSTER] = true}}, NULL);
     check_int(json_array_size(list), 1);
+    json_decref(list);
+    store_close(&s);
+}
+
+static json_t *newest_of(struct store *s, const char *image)
+{
+    check(store_events(s, NULL, NULL));
+    json_t *list = read_events(s, (struct meta_event_query){.image = image, .limit = 1}, NULL);
+    json_t *event = json_incref(json_array_get(list, 0));
+    json_decref(list);
+    return event;
+}
+
+static void a_change_has_its_values_and_its_step_among_the_versions(void **state)
+{
+    (void)state;
+#define MARK(name, value) "'props_set':{'os_glance_version_" name "':'" value "'}"
+    static const struct {
+        const char *change, *text, *version;
+    } rows[] = {
+        {"'set':{'visibility':'public'}", "was changed: visibility from shared to public.", ""},
+        {"'set':{'owner':'heir'}", "was changed: owner (now heir).", ""},
+        {"'set':{'os_hidden':true}", "was changed: whether it is listed (now hidden).", ""},
+        {"'set':{'os_hidden':false}," MARK("published", "2027-01-01T00:00:00Z"),
+         "was published as the current version.", "published"},
+        {"'set':{},'props_set':{'key':'secret'}", "was changed: properties.", ""},
+        {"'set':{'os_hidden':true}," MARK("state", "earlier"),
+         "was replaced by another version, and this one is hidden.", "replaced"},
+        {"'set':{'os_hidden':false,'visibility':'private'}," MARK("state", "restored"),
+         "was rolled back to this version. Also changed: visibility from public to private.",
+         "restored"},
+        {"'set':{'min_ram':1}", "was changed: memory needed.", ""},
+        {"'set':{'os_hidden':true}," MARK("state", "withdrawn"),
+         "was rolled back, and this version is withdrawn.", "withdrawn"},
+    };
+    struct store s;
+    char id[64];
+    store_open(&s);
+    snprintf(id, sizeof(id), "%s", uuid(1));
+    check_ok(run(&s,
+                 "{'op':'image.create','image':{'id':'%s','name':'n','owner':'former','visibility':"
+                 "'shared'}}",
+                 id));
+    for (size_t i = 0; i < array_len(rows); i++) {
+        check_ok(run(&s, "{'op':'image.update','id':'%s',%s}", id, rows[i].change));
+        make(&s, 2 + (unsigned)i, "other"); /* its event is newer */
+        json_t *event = newest_of(&s, id);
+        check_str(json_str_or(event, "text", "") + strlen("Image \"n\" "), rows[i].text);
+        check_str(json_str_or(event, "version", ""), rows[i].version);
+        check_str(json_str_or(json_obj(event, "old"), "owner", ""), i == 1 ? "former" : "");
+        json_decref(event);
+    }
+    store_close(&s);
+}
+
+static void a_condition_in_front_of_a_change_is_no_event(void **state)
+{
+    (void)state;
+    struct store s;
+    store_open(&s);
+    make(&s, 1, "p1");
+    check_ok(run(&s,
+                 "{'op':'batch','commands':[{'op':'image.update','id':'%s','version':1,'set':{}},"
+                 "{'op':'image.update','id':'%s','set':{'min_ram':1}}]}",
+                 uuid(1), uuid(1)));
+    check(store_events(&s, NULL, NULL));
+    json_t *list = read_events(&s, (struct meta_event_query){.project = "p1"}, NULL);
+    check_int(json_array_size(list), 2);
+    check_str(kind_at(list, 0), "image.updated");
     json_decref(list);
     store_close(&s);
 }
@@ -343,6 +413,8 @@ static void memory_is_kept(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(commands_become_events), cmocka_unit_test(projects_see_their_images),
+          cmocka_unit_test(a_change_has_its_values_and_its_step_among_the_versions),
+          cmocka_unit_test(a_condition_in_front_of_a_change_is_no_event),
           cmocka_unit_test(bursts_are_counted),
           cmocka_unit_test(deletions_and_changes_of_readers_are_logged_in_any_burst),
           cmocka_unit_test(each_event_is_stored_once),

@@ -9,6 +9,7 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/event_text.h"
 #include "tessera/meta/soft_delete.h"
+#include "tessera/model/image_version.h"
 
 /* --- what decides who sees an event ---------------------------------------------------------- */
 
@@ -87,11 +88,11 @@ static const char *version_step(const json_t *old, const json_t *next)
         return NULL;
     }
     if (json_bool(next, "os_hidden", false)) {
-        return strcmp(state, "withdrawn") == 0 ? "withdrawn"
-               : strcmp(state, "earlier") == 0 ? "replaced"
-                                               : NULL;
+        return strcmp(state, VERSION_WITHDRAWN) == 0 ? "withdrawn"
+               : strcmp(state, VERSION_EARLIER) == 0 ? "replaced"
+                                                     : NULL;
     }
-    if (strcmp(state, "restored") == 0) {
+    if (strcmp(state, VERSION_RESTORED) == 0) {
         return "restored";
     }
     bool dated = json_str(is, VERSION_PUBLISHED) != NULL && differs(was, is, VERSION_PUBLISHED);

@@ -15,6 +15,7 @@
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
 #include "tessera/meta/amend.h"
+#include "tessera/model/image_version.h"
 
 /* --- one note ------------------------------------------------------------------------------- */
 

@@ -164,9 +164,22 @@ def changes(cluster, admin, results):
     results.equal("the API wants an id", admin.call("GET", "/v1/events?image=app").status, 400)
 
 
+def versions(cluster, admin, results):
+    good, bad = (upload(admin, bytes(lib.Noise(seed, 20_000))) for seed in (20, 21))
+    for image in (good, bad, good):
+        admin.call("POST", f"/v1/images/{image}/replace?name=web")
+
+    def steps(image):
+        return [e.get("version") for e in events(cluster, image) if e["kind"] == "image.updated"]
+
+    lib.wait_for(lambda: len(steps(good)) >= 3, 30)
+    results.equal("switches tell what they did to each version", (steps(good), steps(bad)),
+                  (["published", "replaced", "restored"], ["published", "withdrawn"]))
+
+
 def body(cluster, results):
     with lib.Client(cluster, "host1") as admin:
-        for step in (changes, link_and_copy, commands, through_a_cache, each_route):
+        for step in (changes, versions, link_and_copy, commands, through_a_cache, each_route):
             step(cluster, admin, results)
 
 

@@ -56,13 +56,20 @@ static double accepted(const char *accept, const char *type)
     return quality;
 }
 
+bool error_page_prefers_json(const char *accept)
+{
+    return accept != NULL && accepted(accept, "application/json") > accepted(accept, "text/html");
+}
+
 enum error_form error_page_form_of(const char *accept, const char *agent)
 {
     if (accept == NULL || accept[strspn(accept, " \t")] == '\0' || agent == NULL) {
         return ERROR_JSON;
     }
-    double html = accepted(accept, "text/html"), json = accepted(accept, "application/json");
-    return html <= 0 && json <= 0 ? ERROR_PLAIN : html >= json ? ERROR_HTML : ERROR_JSON;
+    if (error_page_prefers_json(accept)) {
+        return ERROR_JSON;
+    }
+    return accepted(accept, "text/html") > 0 ? ERROR_HTML : ERROR_PLAIN;
 }
 
 /* --- the page --------------------------------------------------------------------------------- */

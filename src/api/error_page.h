@@ -11,6 +11,9 @@ enum error_form { ERROR_JSON, ERROR_HTML, ERROR_PLAIN };
  * that. Without one of the headers it is JSON. */
 enum error_form error_page_form_of(const char *accept, const char *agent);
 
+/* Whether the header Accept (NULL: not there) ranks JSON above HTML. */
+bool error_page_prefers_json(const char *accept);
+
 /* Write the page and give its content type. @form is not ERROR_JSON. */
 const char *error_page(enum error_form form, int status, const char *title, const char *message,
                        struct buf *out);

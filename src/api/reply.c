@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tessera/api/error_body.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
 #include "tessera/base/quote.h"
@@ -181,6 +182,7 @@ static void reply_error(struct api_req *r, int status, const char *reason, const
         api_replied(r);
         return;
     }
+    error_body_repeat_message(r->http, body);
     api_json(r, status, body);
 }
 

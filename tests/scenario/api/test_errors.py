@@ -200,9 +200,25 @@ def requests(cluster, results):
             results.equal(f"and the host serves on ({name})", client.call("GET", "/v2/images").status, 200)
 
 
+def reasons_for_glanceclient(cluster, results):
+    """From 4.14 on it asks for JSON, and reads `message` at the top. Before, it crashes on a text there."""
+    with lib.Client(cluster, cluster.names()[0]) as client:
+        def ask(path, headers, **more):
+            return client.call("GET", path, None, headers, **more)
+        agent, missing = {"User-Agent": "python-glanceclient"}, f"/v2/images/{lib.new_id()}"
+        for accept in ("application/json", "application/octet-stream, application/json"):
+            for path, more in ((missing, {}), (missing + "/file", {}), ("/v2/nothing", {}), (missing, {"token": False})):
+                body = ask(path, {**agent, "Accept": accept}, **more).json()
+                results.equal(f"{path} has its reason at the top too for {accept}", body.get("message"), body["error"]["message"])
+        results.check("a client that takes anything gets a page", "html" in ask(missing, {**agent, "Accept": "*/*"}).headers["Content-Type"])
+        results.equal("other errors have only `error`", [list(ask(missing, agent).json()), list(ask("/v1/nothing", {"Accept": "application/json"}).json())],
+                      [["error"], ["error"]])
+
+
 def test(cluster, results):
     before = {name: cluster.chunk_bytes(name) for name in cluster.names()}
     requests(cluster, results)
+    reasons_for_glanceclient(cluster, results)
     refused_uploads(cluster, results)
     vanishing_clients(cluster, results)
     with lib.Client(cluster, cluster.names()[0]) as client:

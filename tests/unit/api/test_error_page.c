@@ -32,7 +32,9 @@ static void the_form_is_chosen_as_glance_does(void **state)
     (void)state;
     for (size_t n = 0; n < array_len(table); n++) {
         check_int(error_page_form_of(table[n].accept, "curl/8"), table[n].form);
+        check_int(error_page_prefers_json(table[n].accept), table[n].form == ERROR_JSON);
     }
+    check(!error_page_prefers_json(NULL) && !error_page_prefers_json(""));
     check_int(error_page_form_of(NULL, "curl/8"), ERROR_JSON);
     check_int(error_page_form_of("", "curl/8"), ERROR_JSON);
     check_int(error_page_form_of("*/*", NULL), ERROR_JSON); /* the tessera command of 0.1.0 */

@@ -3,7 +3,6 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "archive/text.h"
 #include "tessera/base/str.h"
 
 #define FNV_BASIS UINT64_C(14695981039346656037)
@@ -93,9 +92,16 @@ static uint64_t mix_ascii(struct letters l)
     return hash;
 }
 
+/* Writes @c as UTF-8, or a ? for a control character, and returns the number of bytes. */
 static size_t encode(uint32_t c, char out[4])
 {
-    return text_encode(c < ' ' || (c >= 0x7f && c < 0xa0) ? '?' : c, out);
+    c = c < ' ' || (c >= 0x7f && c < 0xa0) ? '?' : c;
+    size_t size = c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
+    for (size_t n = size - 1; n > 0; n--, c >>= 6) {
+        out[n] = (char)(0x80 | (c & 0x3f));
+    }
+    out[0] = (char)(size == 1 ? c : (0xf00u >> size) | c);
+    return size;
 }
 
 static void show(struct letters l, char out[NAME_SHOWN])

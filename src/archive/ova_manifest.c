@@ -1,5 +1,7 @@
 #include "archive/ova_manifest.h"
 
+#include <errno.h>
+#include <iconv.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -11,6 +13,7 @@
 
 #define HEX_DIGITS "0123456789abcdefABCDEF"
 #define BLANKS " \t"
+#define MARK "\xef\xbb\xbf" /* the byte order mark in UTF-8 */
 
 enum { SHORTEST_SUM = 16 };
 
@@ -184,15 +187,60 @@ static void end_line(struct ova_manifest *m)
     m->overlong = false;
 }
 
-static void take(void *arg, char c)
+static void take(struct ova_manifest *m, const char *text, size_t size)
 {
-    struct ova_manifest *m = arg;
-    if (c == '\n' || c == '\r') {
-        end_line(m);
-    } else if (m->line_size < sizeof(m->line) - 1) {
-        m->line[m->line_size++] = c;
+    for (size_t n = 0; n < size; n++) {
+        if (text[n] == '\n' || text[n] == '\r') {
+            end_line(m);
+        } else if (text[n] != 0) {
+            m->overlong = m->line_size == sizeof(m->line) - 1;
+            m->line[m->line_size] = text[n];
+            m->line_size += !m->overlong;
+        }
+    }
+}
+
+/* Files that were joined have a byte order mark for each part. */
+static void take_utf16(struct ova_manifest *m, const char *encoding, char *from, size_t left)
+{
+    iconv_t converter = iconv_open("UTF-8", encoding);
+    if ((intptr_t)converter == -1) {
+        m->trouble = "it has a text in UTF-16, which this system's iconv cannot convert";
+        return;
+    }
+    while (left >= 2) {
+        char text[4096], *to = text;
+        size_t room = sizeof(text) - 1;
+        if (iconv(converter, &from, &left, &to, &room) == (size_t)-1 && errno != E2BIG) {
+            size_t broken = left < 2 ? left : 2; /* half of a character */
+            from += broken;
+            left -= broken;
+        }
+        *to = 0;
+        for (const char *at = text; at < to; at++) {
+            if (str_starts(at, MARK)) {
+                at += strlen(MARK) - 1;
+            } else {
+                take(m, at, 1);
+            }
+        }
+    }
+    (void)iconv_close(converter);
+}
+
+/* Tools on Windows write UTF-16, with or without a mark, and iconv must be told its byte order. */
+static void take_input(struct ova_manifest *m)
+{
+    char *text = m->input.data;
+    size_t size = m->input.size;
+    if (size >= 2 && (text[0] == 0 || memcmp(text, "\xfe\xff", 2) == 0)) {
+        take_utf16(m, "UTF-16BE", text, size);
+    } else if (size >= 2 && (text[1] == 0 || memcmp(text, "\xff\xfe", 2) == 0)) {
+        take_utf16(m, "UTF-16LE", text, size);
+    } else if (size >= strlen(MARK) && memcmp(text, MARK, strlen(MARK)) == 0) {
+        take(m, text + strlen(MARK), size - strlen(MARK));
     } else {
-        m->overlong = true;
+        take(m, text, size);
     }
 }
 
@@ -203,17 +251,20 @@ void ova_manifest_begin(struct ova_manifest *m, const char *path, enum ova_manif
     m->kind = kind;
     m->algorithm = checksums_algorithm_of_list(path);
     m->first_line = m->count;
-    m->input = (struct text){.take = take, .arg = m};
+    buf_free(&m->input);
 }
 
 void ova_manifest_write(struct ova_manifest *m, const void *data, size_t size)
 {
-    text_write(&m->input, data, size);
+    if (buf_append(&m->input, data, size) != 0) {
+        m->trouble = "its manifest needs too much memory";
+    }
 }
 
 void ova_manifest_end(struct ova_manifest *m)
 {
-    text_end(&m->input);
+    take_input(m);
+    buf_free(&m->input);
     end_line(m);
     bool one_name = m->kind == MANIFEST_LIST;
     for (size_t n = m->first_line; n < m->count; n++) {
@@ -252,4 +303,5 @@ bool ova_manifest_lists(const struct ova_manifest *m, const struct name *name)
 void ova_manifest_free(struct ova_manifest *m)
 {
     free(m->lines);
+    buf_free(&m->input);
 }

@@ -4,7 +4,7 @@
 
 #include "archive/name.h"
 #include "archive/sums.h"
-#include "archive/text.h"
+#include "tessera/base/buf.h"
 
 enum { MANIFEST_LINES_MAX = 10000, MANIFEST_LINE_BYTES = 1 << 16 };
 
@@ -41,7 +41,7 @@ struct ova_manifest {
     const char *algorithm; /* of the last heading or the file's name, or NULL */
     size_t first_line;     /* among `lines` */
     bool overlong;         /* the line in `line` */
-    struct text input;
+    struct buf input;      /* is read when the file ends; the caller limits its size */
     size_t line_size;
     char line[MANIFEST_LINE_BYTES];
 };

@@ -64,7 +64,7 @@ static void take_file(struct ovf *o, struct xml *x)
         return;
     }
     struct ovf_file *file = &o->files[o->file_count++];
-    char bytes[XML_PIECE];
+    char bytes[XML_VALUE_MAX];
     const char *text = xml_attribute(x, "href");
     char_auto_t *href = strdup(xml_as_written(x, text, bytes) ? bytes : text);
     if (href == NULL || href[0] == 0) {

@@ -1,6 +1,6 @@
-/* expat always gets UTF-8: archive/text.c converts UTF-16, and iconv whatever else the declaration
- * names. So a descriptor is still read after an editor has saved it as UTF-16, or as UTF-8 with a
- * byte order mark, without changing its declaration. */
+/* expat reads UTF-8 and UTF-16, and iconv converts whatever else the declaration names. expat is
+ * told to ignore that name, so a descriptor is still read after an editor has saved it as UTF-16,
+ * or as UTF-8 with a byte order mark, without changing its declaration. */
 #include "archive/xml.h"
 
 #include <errno.h>
@@ -11,6 +11,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
 #define SPACE " \t\r\n"
@@ -18,6 +19,8 @@
 enum {
     MEMORY_MAX = 64 << 20,
     BLOCK_OVERHEAD = 16,
+    /* An unpatched expat scans an unfinished token again with each slice, so slices are large. */
+    SLICE = 1 << 20,
     GROWTH_MAX = 16, /* no encoding turns a byte into more bytes of UTF-8, or the other way round */
 };
 
@@ -70,8 +73,7 @@ static void on_declaration(void *arg, const char *version, const char *encoding,
     struct xml *x = arg;
     (void)version;
     (void)standalone;
-    if (encoding != NULL && strncasecmp(encoding, "utf", 3) != 0 &&
-        x->input.encoding == TEXT_BYTES) {
+    if (encoding != NULL && strncasecmp(encoding, "utf", 3) != 0 && !x->wide && !x->marked) {
         (void)str_copy(x->encoding, sizeof(x->encoding), encoding);
         x->converter = open_converter("UTF-8", x->encoding);
     }
@@ -129,20 +131,20 @@ const char *xml_attribute(struct xml *x, const char *name)
     return "";
 }
 
-bool xml_as_written(const struct xml *x, const char *value, char out[XML_PIECE])
+bool xml_as_written(const struct xml *x, const char *value, char out[XML_VALUE_MAX])
 {
-    char bytes[GROWTH_MAX * XML_PIECE] = "", *to = bytes, *from = (char *)(uintptr_t)value;
+    char bytes[GROWTH_MAX * XML_VALUE_MAX] = "", *to = bytes, *from = (char *)(uintptr_t)value;
     size_t left = strlen(value), room = sizeof(bytes) - 1;
     iconv_t back =
-        x->converter != NULL && left < XML_PIECE ? open_converter(x->encoding, "UTF-8") : NULL;
+        x->converter != NULL && left < XML_VALUE_MAX ? open_converter(x->encoding, "UTF-8") : NULL;
     if (back == NULL) {
         return false;
     }
     bool whole = iconv(back, &from, &left, &to, &room) != (size_t)-1 &&
                  iconv(back, NULL, NULL, &to, &room) != (size_t)-1;
     (void)iconv_close(back);
-    (void)str_copy(out, XML_PIECE, bytes);
-    return whole && strlen(bytes) < XML_PIECE;
+    (void)str_copy(out, XML_VALUE_MAX, bytes);
+    return whole && strlen(bytes) < XML_VALUE_MAX;
 }
 
 /* --- what expat gets ------------------------------------------------------------------------ */
@@ -171,7 +173,10 @@ static void explain_error(struct xml *x)
         refuse(x,
                "is not a whole XML document: line %zu: a character is not allowed there, or is "
                "not in the encoding %s",
-               line, x->converter != NULL ? x->encoding : "UTF-8");
+               line,
+               x->converter != NULL ? x->encoding
+               : x->wide            ? "UTF-16"
+                                    : "UTF-8");
     }
 }
 
@@ -184,50 +189,67 @@ static void parse(struct xml *x, const char *text, size_t size, bool last)
     parsing = NULL;
 }
 
-/* A character that the piece cuts in two stays for the next one. */
-static void convert_piece(struct xml *x, bool last)
+static void parse_converted(struct xml *x, char *from, size_t left)
 {
-    char text[GROWTH_MAX * XML_PIECE + 1], *to = text, *from = x->piece;
-    size_t room = sizeof(text) - 1;
-    bool failed = iconv(x->converter, &from, &x->piece_size, &to, &room) == (size_t)-1;
-    if (failed && (errno != EINVAL || last || from == x->piece)) {
-        *to++ = '\xff'; /* is never UTF-8, so expat stops here and knows the line */
-        x->piece_size = 0;
+    char_auto_t *text = malloc(SLICE + 1);
+    if (text == NULL) {
+        refuse(x, "needs too much memory");
     }
-    memmove(x->piece, from, x->piece_size);
-    parse(x, text, (size_t)(to - text), last);
+    while (text != NULL && left > 0 && x->trouble[0] == 0) {
+        char *to = text;
+        size_t room = SLICE;
+        if (iconv(x->converter, &from, &left, &to, &room) == (size_t)-1 && errno != E2BIG) {
+            *to++ = '\xff'; /* is never UTF-8, so expat stops here and knows the line */
+            left = 0;
+        }
+        parse(x, text, (size_t)(to - text), false);
+    }
 }
 
-static void pass_piece(struct xml *x, bool last)
+/* Removes what real descriptors have although XML forbids it: zeros that pad the file, and white
+ * space or several byte order marks before the declaration. Returns the size that is left. */
+static size_t drop_padding(struct xml *x, char *text, size_t size)
 {
+    x->wide = size >= 2 && (text[0] == 0 || text[1] == 0 || (uint8_t)text[0] >= 0xfe);
+    x->marked = size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0;
+    size_t width = x->wide ? 2 : 1, kept = 0;
+    for (size_t at = x->marked ? 3 : 0; at + width <= size; at += width) {
+        const char *unit = text + at;
+        int c = (uint8_t)unit[0] | (uint8_t)unit[width - 1];
+        bool mark =
+            x->wide && (memcmp(unit, "\xff\xfe", 2) == 0 || memcmp(unit, "\xfe\xff", 2) == 0);
+        if (kept == 0 && strchr(SPACE, c) != NULL) {
+            x->blank_lines += c == '\n';
+        } else if (c != 0 && !mark) {
+            memmove(text + kept, unit, width);
+            kept += width;
+        }
+    }
+    return kept;
+}
+
+/* The first tag goes alone, because a declaration changes how the rest is read. */
+static void parse_input(struct xml *x)
+{
+    char *text = x->input.data;
+    size_t size = drop_padding(x, text, x->input.size);
+    const char *tag_end = size > 0 ? memchr(text, '>', size) : NULL;
+    size_t at = tag_end != NULL && !x->wide ? (size_t)(tag_end + 1 - text) : 0;
+    parse(x, text, at, false);
     if (x->converter != NULL) {
-        convert_piece(x, last);
-        return;
+        parse_converted(x, text + at, size - at);
+    } else {
+        for (; at < size; at += SLICE) {
+            parse(x, text + at, size - at < SLICE ? size - at : SLICE, false);
+        }
     }
-    parse(x, x->piece, x->piece_size, last);
-    x->piece_size = 0;
-}
-
-/* The first piece ends with the first tag, because a declaration changes how the rest is read. */
-static void take(void *arg, char c)
-{
-    struct xml *x = arg;
-    if (x->place == XML_BEFORE && strchr(SPACE, c) != NULL) {
-        x->blank_lines += c == '\n';
-        return;
-    }
-    bool ends_first_tag = x->place != XML_REST && c == '>';
-    x->place = ends_first_tag || x->place == XML_REST ? XML_REST : XML_IN_FIRST_TAG;
-    x->piece[x->piece_size++] = c;
-    if (ends_first_tag || x->piece_size == XML_PIECE) {
-        pass_piece(x, false);
-    }
+    parse(x, NULL, 0, true);
 }
 
 void xml_begin(struct xml *x, struct xml_events events)
 {
     static const XML_Memory_Handling_Suite memory = {limited_malloc, limited_realloc, free};
-    *x = (struct xml){.events = events, .input = {.take = take, .arg = x}};
+    *x = (struct xml){.events = events};
     parsing = x;
     x->parser = XML_ParserCreate_MM("UTF-8", &memory, NULL);
     parsing = NULL;
@@ -244,15 +266,15 @@ void xml_begin(struct xml *x, struct xml_events events)
 
 void xml_write(struct xml *x, const void *data, size_t size)
 {
-    if (x->trouble[0] == 0) {
-        text_write(&x->input, data, size);
+    if (x->trouble[0] == 0 &&
+        (x->input.size + size > MEMORY_MAX || buf_append(&x->input, data, size) != 0)) {
+        refuse(x, "needs too much memory");
     }
 }
 
 const char *xml_end(struct xml *x)
 {
-    text_end(&x->input);
-    pass_piece(x, true);
+    parse_input(x);
     xml_free(x);
     return x->trouble[0] != 0 ? x->trouble : NULL;
 }
@@ -260,6 +282,7 @@ const char *xml_end(struct xml *x)
 void xml_free(struct xml *x)
 {
     XML_ParserFree(x->parser);
+    buf_free(&x->input);
     if (x->converter != NULL) {
         (void)iconv_close(x->converter);
     }

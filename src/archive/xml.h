@@ -1,6 +1,6 @@
-/* Reports the elements of an XML document while it streams by, in bounded memory. Names lose their
- * prefixes, which need not be declared. A document that defines entities or refers to a document
- * type outside itself is refused.
+/* Collects an XML document, whose size the caller limits, and reports its elements when it ends.
+ * Names lose their prefixes, which need not be declared. A document that defines entities or refers
+ * to a document type outside itself is refused.
  *
  * Lifetime: xml_begin, xml_write, and then xml_end or xml_free. */
 #ifndef ARCHIVE_XML_H
@@ -9,9 +9,9 @@
 #include <iconv.h>
 #include <stdbool.h>
 
-#include "archive/text.h"
+#include "tessera/base/buf.h"
 
-enum { XML_PIECE = 1024, XML_TEXT_MAX = 128, XML_TROUBLE_MAX = 200 };
+enum { XML_VALUE_MAX = 1024, XML_TEXT_MAX = 128, XML_TROUBLE_MAX = 200 };
 
 struct xml;
 /* @text: the beginning of the element's text, if it has no children. */
@@ -23,16 +23,16 @@ struct xml_events {
 
 struct xml {
     struct xml_events events;
-    struct text input;
+    struct buf input;
     struct XML_ParserStruct *parser;
     size_t allocated;   /* by the parser, in all */
     size_t blank_lines; /* before the document, which the parser does not see */
-    enum { XML_BEFORE, XML_IN_FIRST_TAG, XML_REST } place;
-    char encoding[48]; /* the declared one if it needs converting, or "" */
-    iconv_t converter; /* NULL if none is needed, or the system has none */
+    bool wide, marked;  /* whether it is in UTF-16, and whether it has UTF-8's byte order mark */
+    char encoding[48];  /* the declared one if it needs converting, or "" */
+    iconv_t converter;  /* NULL if none is needed, or the system has none */
     const char **attributes;
-    size_t piece_size, text_size;
-    char piece[XML_PIECE], text[XML_TEXT_MAX];
+    size_t text_size;
+    char text[XML_TEXT_MAX];
     char trouble[XML_TROUBLE_MAX];
 };
 
@@ -47,6 +47,6 @@ void xml_free(struct xml *x);
 const char *xml_attribute(struct xml *x, const char *name);
 /* Inside on_open: turns a short @value back into the bytes of the document's own encoding. False if
  * that is Unicode, or if they do not fit. */
-bool xml_as_written(const struct xml *x, const char *value, char out[XML_PIECE]);
+bool xml_as_written(const struct xml *x, const char *value, char out[XML_VALUE_MAX]);
 
 #endif

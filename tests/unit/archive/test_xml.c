@@ -55,6 +55,8 @@ static void a_document_says_the_same_however_it_was_saved(void **state)
         {"UTF-16", "UTF-16LE", "\xff\xfe", "größe🐧"},
         {"UTF-8", "UTF-16BE", "\xfe\xff", "größe🐧"},
         {"windows-1252", "UTF-16LE", "", "größe"},
+        {"UTF-16", "UTF-16BE", "", "größe🐧一"},
+        {"UTF-16", "UTF-16LE", "\xff\xfe\xff\xfe", "一größe"},
         {"ISO-8859-1", "ISO-8859-1", "", "größe"},
         {"windows-1252", "CP1252", "", "größe€"},
         {"KOI8-R", "KOI8-R", "", "диск"},
@@ -68,7 +70,8 @@ static void a_document_says_the_same_however_it_was_saved(void **state)
         size_t form = round % array_len(forms);
         const char *word = forms[form].word;
         buf_auto_t text = {0}, want = {0}, file = {0}, got = {0};
-        check_ok(buf_printf(&text, "<?xml version='1.0' encoding='%s'?><r>", forms[form].declared));
+        check_ok(buf_printf(&text, "%s<?xml version='1.0' encoding='%s'?><r>",
+                            rand_r(&seed) % 2 == 0 ? "\r\n " : "", forms[form].declared));
         check_ok(buf_append_str(&want, "r[]"));
         for (int n = rand_r(&seed) % 100; n > 0; n--) {
             check_ok(buf_printf(

@@ -7,10 +7,6 @@
  * imports of each other are left out, and the build fails if two of them use one name at their top
  * level. Other modules get what they import from there.
  *
- * The comments and the indentation of scripts are left out, as each user would fetch them. This is
- * done by lines, without parsing. So a text in a script must not depend on its indentation, nor
- * contain what looks like the end of a statement and a comment.
- *
  * Where a script has @WARNINGS@, it gets a line "code|title|command" for each warning.
  *
  * The version is a digest of all files; where a file has @VERSION@, it gets it. So the page names
@@ -130,86 +126,6 @@ static void insert_warnings(struct text *script)
     }
     text_replace(script, "@WARNINGS@", rows.data);
     free(rows.data);
-}
-
-/* --- comments ------------------------------------------------------------------------------- */
-
-/* The end of the comment that begins the line at @at, with its line feed; NULL: there is none, or
- * it is a licence. */
-static const char *comment_end(const char *at)
-{
-    const char *text = at + strspn(at, " "), *end = NULL;
-    if (strncmp(text, "//", 2) == 0) {
-        end = text + strcspn(text, "\n");
-    } else if (strncmp(text, "/**", 3) == 0) {
-        end = strstr(text, "*/");
-        end = end != NULL ? end + 2 : NULL;
-    }
-    const char *licence = strstr(text, "@license");
-    return end == NULL || *end != '\n' || (licence != NULL && licence < end) ? NULL : end + 1;
-}
-
-static void drop_comments(struct text *t)
-{
-    struct text out = text_empty();
-    for (const char *line = t->data; *line != '\0';) {
-        const char *end = comment_end(line);
-        if (end == NULL) {
-            size_t size = strcspn(line, "\n");
-            size += line[size] == '\n';
-            text_append(&out, line, size);
-            end = line + size;
-        }
-        line = end;
-    }
-    free(t->data);
-    *t = out;
-}
-
-/* The size of a line without the comment that follows its code. */
-static size_t code_size(const char *line, size_t size)
-{
-    for (size_t n = 1; n < size; n++) {
-        if (strchr(";,{", line[n - 1]) != NULL && strncmp(line + n, " // ", 4) == 0) {
-            return n;
-        }
-    }
-    return size;
-}
-
-/* It comes after joining, which knows declarations at the top level by their column. */
-static void trim_lines(struct text *t)
-{
-    struct text out = text_empty();
-    for (const char *line = t->data; *line != '\0';) {
-        line += strspn(line, " ");
-        size_t size = strcspn(line, "\n");
-        text_append(&out, line, code_size(line, size));
-        text_append(&out, "\n", 1);
-        line += size + (line[size] == '\n');
-    }
-    free(t->data);
-    *t = out;
-}
-
-/* A style sheet must not have the signs of a comment in a string. */
-static void drop_style_comments(struct text *t)
-{
-    struct text out = text_empty();
-    const char *at = t->data, *comment, *end;
-    while ((comment = strstr(at, "/*")) != NULL && (end = strstr(comment, "*/")) != NULL) {
-        text_append(&out, at, (size_t)(comment - at));
-        at = end + 2;
-    }
-    text_append(&out, at, strlen(at));
-    free(t->data);
-    *t = out;
-}
-
-static bool is_script(const struct file *f)
-{
-    const char *ending = strrchr(f->name, '.');
-    return ending != NULL && strcmp(ending, ".js") == 0;
 }
 
 /* --- joining -------------------------------------------------------------------------------- */
@@ -375,19 +291,10 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; i < count; i++) {
         files[i] = (struct file){base_name(argv[i + 2]), text_read(argv[i + 2]), false};
-        if (is_script(&files[i])) {
-            drop_comments(&files[i].text);
-        } else if (strstr(files[i].name, ".css") != NULL) {
-            drop_style_comments(&files[i].text);
-        }
     }
     join(files);
     for (size_t i = 0; i < count; i++) {
-        /* A library is small already, and its strings may span lines. */
-        if (is_script(&files[i]) && strstr(files[i].text.data, "@license") == NULL) {
-            trim_lines(&files[i].text);
-            insert_warnings(&files[i].text);
-        }
+        insert_warnings(&files[i].text);
         hash = hash_add(hash, &files[i].text);
     }
     (void)snprintf(version, sizeof(version), "%08x%08x", (unsigned)(hash >> 32), (unsigned)hash);

@@ -7,7 +7,7 @@ import time
 import lib
 
 SLOW = True
-ALL_MAX, FIRST_MAX = 190_000, 70_000  # compressed bytes: of all files, of the first screen
+ALL_MAX, FIRST_MAX = 190_000, 85_000  # compressed bytes: of all files, of the first screen
 TICKET_SECONDS = 60
 BROWSER = {"Accept": "text/html,application/xhtml+xml,*/*;q=0.8", "Accept-Encoding": "gzip, deflate, br"}
 

@@ -66,6 +66,7 @@ static const struct {
     [ACT_METADEF_READ] = {"get_metadef", RULE_PROJECT},
     [ACT_METADEF_WRITE] = {"modify_metadef", RULE_ADMIN},
     [ACT_METRICS] = {"get_metrics", RULE_MONITOR},
+    [ACT_IMPORT_DETAIL] = {"import_info_detail", RULE_SERVICE},
 };
 
 bool policy_asks(const char *name)
@@ -193,7 +194,8 @@ static bool leaves_unchanged(enum image_action action)
            action == ACT_MEMBER_LIST || action == ACT_LOCATIONS_READ ||
            action == ACT_LOCATIONS_SHOWN || action == ACT_CACHE_LIST || action == ACT_CACHE_IMAGE ||
            action == ACT_CACHE_DELETE || action == ACT_METRICS || action == ACT_LIST ||
-           action == ACT_METADEF_READ || action == ACT_STORES_DETAIL || action == ACT_TASKS;
+           action == ACT_METADEF_READ || action == ACT_STORES_DETAIL || action == ACT_TASKS ||
+           action == ACT_IMPORT_DETAIL;
 }
 
 /* Only the mirror changes a mirrored image, and it changes no other, such as one that was promoted

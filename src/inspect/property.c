@@ -33,7 +33,7 @@ static const struct {
     {"hw_floppy_bus", BUSES, NULL},
     {"hw_input_bus", "usb, virtio", NULL},
     {"hw_maxphysaddr_mode", "passthrough, emulate", NULL},
-    {"hw_mem_encryption_model", "amd-sev, amd-sev-es, amd-sev-snp", NULL},
+    {"hw_mem_encryption_model", "amd-sev, amd-sev-es, amd-sev-snp, intel-tdx", NULL},
     {"hw_pci_numa_affinity_policy", "required, legacy, preferred, socket", NULL},
     {"hw_pointer_model", "usbtablet", NULL},
     {"hw_rescue_bus", BUSES, NULL},

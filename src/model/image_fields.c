@@ -39,7 +39,7 @@ const struct image_field image_fields[] = {
      .description = "Virtual size of image in bytes"},
     {NAME("container_format"), FIELD_FORMAT, VALUE_WORD_NULL, FIELD_STORED | FIELD_NOTIFIED,
      .description = "Format of the container",
-     .words = "ami|ari|aki|bare|ovf|ova|docker|compressed", .place = 9,
+     .words = "ami|ari|aki|bare|ovf|ova|docker|compressed|luks", .place = 9,
      .in_event = "container format"},
     {NAME("disk_format"), FIELD_FORMAT, VALUE_WORD_NULL, FIELD_STORED | FIELD_NOTIFIED,
      .description = "Format of the disk",

@@ -26,7 +26,8 @@ async function protectedOf(fields, properties) {
 export function copyImage(original) {
   const { id, disk_format, container_format, min_disk, min_ram } = original;
   const form = { name: `${[...(original.name ?? 'image')].slice(0, 250).join('')}-copy`, visibility: 'private' };
-  const references = ['kernel_id', 'ramdisk_id', 'cinder_encryption_key_id'].filter((name) => original[name]);
+  const references = ['kernel_id', 'ramdisk_id', 'cinder_encryption_key_id', 'os_encrypt_key_id']
+    .filter((name) => original[name]);
   const depends = `What ${references.join(' and ')} names is not copied, so the copy still depends on it.`;
   ask({
     title: `Copy ${nameOf(original)}`,

@@ -13,7 +13,8 @@ export const asText = (value) => (typeof value === 'string' ? value : JSON.strin
 
 /** What ties a snapshot or backup to its server, or a key to its image. The command leaves the same out of a copy. */
 export const NOT_COPIED = `instance_uuid image_type backup_type base_image_ref owner_id user_id owner_user_name
-  owner_project_name boot_roles image_state image_location cinder_encryption_key_deletion_policy`.split(/\s+/);
+  owner_project_name boot_roles image_state image_location cinder_encryption_key_deletion_policy
+  os_encrypt_key_deletion_policy`.split(/\s+/);
 
 const isCopied = ([name, value]) =>
   typeof value === 'string' && !NOT_COPIED.includes(name) && !/^(owner_specified\.|tessera_)/.test(name);

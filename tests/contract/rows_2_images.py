@@ -244,7 +244,7 @@ for field, value, shown in GOOD:
     row(f"{field} = {str(value)[:30]!r} is taken", "member", CREATE, 201, body={field: value}, has={field: shown})
 for disk in ("ami", "ari", "aki", "vhd", "vhdx", "vmdk", "raw", "qcow2", "vdi", "iso", "ploop"):
     row(f"disk_format {disk}", "member", CREATE, 201, body={"disk_format": disk}, has={"disk_format": disk})
-for container in ("ami", "ari", "aki", "bare", "ovf", "ova", "docker", "compressed"):
+for container in ("ami", "ari", "aki", "bare", "ovf", "ova", "docker", "compressed", "luks"):
     row(f"container_format {container}", "member", CREATE, 201, body={"container_format": container},
         has={"container_format": container})
 BAD = {

@@ -120,7 +120,11 @@ row("a staged image can be deleted", "member", "DELETE /v2/images/<id>", 204, gi
 row("a staged image is not deactivated", "member", "POST /v2/images/<id>/actions/deactivate", 403, given="queued", before=STAGED)
 
 section("2.6 stores and usage")
-row("the stores, any token", "reader", "GET /v2/info/stores", 200, has={"stores": [{"id": "tessera", "default": "true"}]})
+row("the stores, any token", "reader", "GET /v2/info/stores", 200,
+    has={"stores": [{"id": "tessera", "default": "true", "read_random": True, "max_concurrent_range_requests": 8}]})
+for who in ("admin", "service"):
+    row(f"details of imports for {who}", who, "GET /v2/info/import/detail", 200, has={"plugins": [], "import-methods/type": "array"})
+row("no details of imports for members", "member", "GET /v2/info/import/detail", 403)
 row("detail for administrators", "admin", "GET /v2/info/stores/detail", 200,
     has={"stores/0/id": "tessera", "stores/0/type": "file", "stores/0/weight": 0, "stores/0/properties": ANY})
 row("detail for services", "service", "GET /v2/info/stores/detail", 200, has={"stores/0/id": "tessera"})

@@ -51,6 +51,7 @@ void image_index(struct api_req *r);
 
 /* image/info.c */
 void image_info_import(struct api_req *r);
+void image_info_import_detail(struct api_req *r);
 void image_info_stores(struct api_req *r);
 void image_info_stores_detail(struct api_req *r);
 void image_info_usage(struct api_req *r);

@@ -11,16 +11,39 @@
 #include "tessera/meta.h"
 #include "tessera/meta/usage.h"
 
-void image_info_import(struct api_req *r)
+enum { RANGES_AT_ONCE = 8 }; /* for one download; this is Glance's default advice to clients */
+
+static json_t *import_info(const struct import_rules *rules)
 {
-    const struct import_rules *rules = r->o->image->import;
     json_t *methods = json_array();
     for (size_t i = 0; rules != NULL && i < rules->methods->count; i++) {
         (void)json_array_append_new(methods, json_string(rules->methods->items[i]));
     }
-    api_json(r, 200,
-             json_pack("{s:{s:s, s:s, s:o}}", "import-methods", "description",
-                       "Import methods available.", "type", "array", "value", methods));
+    return json_pack("{s:{s:s, s:s, s:o}}", "import-methods", "description",
+                     "Import methods available.", "type", "array", "value", methods);
+}
+
+void image_info_import(struct api_req *r)
+{
+    api_json(r, 200, import_info(r->o->image->import));
+}
+
+void image_info_import_detail(struct api_req *r)
+{
+    const struct import_rules *rules = r->o->image->import;
+    struct err err = {0};
+    int rv = policy_image(&r->caller, ACT_IMPORT_DETAIL, NULL, false, &err);
+    if (rv != 0) {
+        api_error(r, rv, &err);
+        return;
+    }
+    json_t *info = import_info(rules), *plugins = json_array();
+    if (rules != NULL && rules->convert_to != NULL && strcmp(rules->convert_to, "none") != 0) {
+        json_array_append_new(plugins, json_pack("{s:s, s:{s:s}}", "name", "image_conversion",
+                                                 "properties", "output_format", rules->convert_to));
+    }
+    json_object_set_new(info, "plugins", plugins);
+    api_json(r, 200, info);
 }
 
 /* By this header `tessera migrate` notices that its source is its target. */
@@ -38,15 +61,32 @@ static bool has_pool(const struct api_req *r)
     return r->o->image->limits->shown.ceph_pool != NULL;
 }
 
+/* Downloads come from the hosts' own replicas whatever stores an image has, so both stores
+ * serve ranges. */
+static json_t *store_json(const char *id, const char *mark, const char *type, bool detail)
+{
+    json_t *store = json_pack("{s:s, s:s, s:b, s:i}", "id", id, mark, "true", "read_random", true,
+                              "max_concurrent_range_requests", RANGES_AT_ONCE);
+    if (detail) {
+        json_object_update_new(
+            store, json_pack("{s:s, s:i, s:{}}", "type", type, "weight", 0, "properties"));
+    }
+    return store;
+}
+
+static void reply_stores(struct api_req *r, bool detail)
+{
+    json_t *stores = json_pack("[o]", store_json(r->o->store_id, "default", "file", detail));
+    if (has_pool(r)) {
+        json_array_append_new(stores, store_json(CEPH_STORE, "read-only", "rbd", detail));
+    }
+    api_json(r, 200, json_pack("{s:o}", "stores", stores));
+}
+
 void image_info_stores(struct api_req *r)
 {
     name_cluster(r);
-    json_t *stores = json_pack("[{s:s, s:s}]", "id", r->o->store_id, "default", "true");
-    if (has_pool(r)) {
-        json_array_append_new(stores,
-                              json_pack("{s:s, s:s}", "id", CEPH_STORE, "read-only", "true"));
-    }
-    api_json(r, 200, json_pack("{s:o}", "stores", stores));
+    reply_stores(r, false);
 }
 
 void image_info_stores_detail(struct api_req *r)
@@ -57,14 +97,7 @@ void image_info_stores_detail(struct api_req *r)
         api_error(r, rv, &err);
         return;
     }
-    json_t *stores = json_pack("[{s:s, s:s, s:s, s:i, s:{}}]", "id", r->o->store_id, "default",
-                               "true", "type", "file", "weight", 0, "properties");
-    if (has_pool(r)) {
-        json_array_append_new(stores,
-                              json_pack("{s:s, s:s, s:s, s:i, s:{}}", "id", CEPH_STORE, "read-only",
-                                        "true", "type", "rbd", "weight", 0, "properties"));
-    }
-    api_json(r, 200, json_pack("{s:o}", "stores", stores));
+    reply_stores(r, true);
 }
 
 /* Bytes in MiB, rounded up; counts as they are. */

@@ -75,6 +75,13 @@ static const struct property image_properties[] = {
      "{\"type\":\"string\",\"enum\":[\"on_image_deletion\",\"do_not_delete\"],\"is_base\":false,"
      "\"description\":\"States the condition under which the Image Service will delete the object "
      "associated with the 'cinder_encryption_key_id' image property.\"}"},
+    {"os_encrypt_format",
+     EXTRA("The format in which the image's data is encrypted, such as LUKSv1.")},
+    {"os_encrypt_key_id", EXTRA("The id of the image's encryption key in the key manager.")},
+    {"os_encrypt_key_deletion_policy",
+     "{\"type\":\"string\",\"enum\":[\"on_image_deletion\",\"do_not_delete\"],\"is_base\":false,"
+     "\"description\":\"Whether the key that os_encrypt_key_id names is meant to be deleted with "
+     "the image.\"}"},
 };
 
 static const struct property member_properties[] = {

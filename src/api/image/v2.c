@@ -392,6 +392,7 @@ const struct api_route api_image_routes[] = {
      API_READ | API_NO_BODY | API_SERVICE},
     {HTTP_METHOD_POST, "/v2/images/{}/locations", image_locations_post, API_JSON | API_SERVICE},
     {HTTP_METHOD_GET, "/v2/info/import", image_info_import, API_NO_BODY},
+    {HTTP_METHOD_GET, "/v2/info/import/detail", image_info_import_detail, API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v2/info/stores", image_info_stores, API_NO_BODY},
     {HTTP_METHOD_GET, "/v2/info/stores/detail", image_info_stores_detail, API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v2/info/usage", image_info_usage, API_READ | API_NO_BODY},

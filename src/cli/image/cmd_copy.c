@@ -29,8 +29,9 @@ static bool stays_behind(const char *key)
         /* Nova's notes of who made a snapshot, and how. */
         "owner_id", "user_id", "owner_user_name", "owner_project_name", "boot_roles", "image_state",
         "image_location",
-        /* The deletion of an image that has it deletes the key, which both images need. */
-        "cinder_encryption_key_deletion_policy"};
+        /* The deletion of an image that has one of these deletes the key, which both images need.
+         */
+        "cinder_encryption_key_deletion_policy", "os_encrypt_key_deletion_policy"};
     for (size_t n = 0; n < array_len(names); n++) {
         if (strcmp(key, names[n]) == 0) {
             return true;
@@ -86,8 +87,10 @@ static bool drop_protected(struct cli *cli, json_t *given, json_t *inherited)
 
 static void warn_of_references(const json_t *inherited)
 {
-    static const char *const references[][2] = {
-        {"kernel_id", "kernel"}, {"ramdisk_id", "ramdisk"}, {"cinder_encryption_key_id", "key"}};
+    static const char *const references[][2] = {{"kernel_id", "kernel"},
+                                                {"ramdisk_id", "ramdisk"},
+                                                {"cinder_encryption_key_id", "key"},
+                                                {"os_encrypt_key_id", "key"}};
     for (size_t n = 0; n < array_len(references); n++) {
         const char *id = json_str_or(inherited, references[n][0], "");
         if (uuid_valid(id)) {

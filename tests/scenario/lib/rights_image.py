@@ -27,6 +27,7 @@ manage_image_cache   = admin
 fetch_image_location = admin or service
 add_image_location   = admin or service
 stores_info_detail   = admin or service
+import_info_detail   = admin or service
 # glance/policies/tasks.py
 tasks_api_access     = admin
 """
@@ -96,6 +97,7 @@ GET    /v2/tasks                              | tasks_api_access      | 200
 GET    /v2/tasks/{task}                       | tasks_api_access      | 200
 POST   /v2/tasks <empty>                      | tasks_api_access      | 400
 GET    /v2/info/import                        | token                 | 200
+GET    /v2/info/import/detail                 | import_info_detail    | 200
 GET    /v2/info/stores                        | token                 | 200
 GET    /v2/info/stores/detail                 | stores_info_detail    | 200
 GET    /v2/info/usage                         | token                 | 200

@@ -100,7 +100,8 @@ def fields_and_properties(site, results):
             "img_signature_hash_method": "SHA-256", "min_disk": 3, "min_ram": 512}
     dropped = dict.fromkeys(("instance_uuid", "image_type", "backup_type", "base_image_ref", "owner_id", "user_id", "owner_user_name", "owner_project_name",
                              "boot_roles", "image_state", "image_location", "owner_specified.openstack.md5", "tessera_disks",
-                             "x_price_hour", "x_price_month", "x_secret"), "value") | {"cinder_encryption_key_deletion_policy": "on_image_deletion"}
+                             "x_price_hour", "x_price_month", "x_secret"), "value") | dict.fromkeys(
+        ("cinder_encryption_key_deletion_policy", "os_encrypt_key_deletion_policy"), "on_image_deletion")
     source = store(host, visibility="community", protected=True, os_hidden=True, tags=["old"], **kept, **dropped)
     before, done = show(host, source), shop.copy(source)
     results.check("the command prints only the new id", done.returncode == 0 and re.fullmatch(r"[-0-9a-f]{36}\n", done.stdout), done.stdout.strip() or done.stderr)

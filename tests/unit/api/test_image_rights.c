@@ -237,6 +237,7 @@ static void routes_without_an_image_ask_for_their_rights(void **state)
         {"GET", "/v2/info/stores", NULL, "yyyyyy"},
         {"GET", "/v2/info/import", NULL, "yyyyyy"},
         {"GET", "/v2/info/usage", NULL, "yyyyyy"},
+        {"GET", "/v2/info/import/detail", NULL, "ffffyy"},
         {"GET", "/v2/info/stores/detail", NULL, "ffffyy"},
         {"GET", "/v2/tasks", NULL, "ffffyf"},
         {"GET", "/v2/tasks/none", NULL, "ffffnf"},

@@ -47,7 +47,10 @@ static void the_image_schema_has_every_base_field_and_marks_the_others(void **st
                                         "os_version",
                                         "description",
                                         "cinder_encryption_key_id",
-                                        "cinder_encryption_key_deletion_policy"};
+                                        "cinder_encryption_key_deletion_policy",
+                                        "os_encrypt_format",
+                                        "os_encrypt_key_id",
+                                        "os_encrypt_key_deletion_policy"};
     static const char *const read_only[] = {"status", "size", "checksum", "created_at",
                                             "self",   "file", "schema",   "stores"};
     json_t *image = schema("image");

@@ -137,6 +137,10 @@ endforeach()
 add_executable(append_entry scenario/lib/programs/append_entry.c)
 target_include_directories(append_entry PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_link_libraries(append_entry PRIVATE tessera_flags tsr_consensus)
+# What a host would answer under given files of rules.
+add_executable(ask_rules scenario/lib/programs/ask_rules.c)
+target_link_libraries(ask_rules PRIVATE tessera_flags tsr_identity)
+add_custom_target(scenario_programs DEPENDS append_entry ask_rules)
 
 foreach(extra sim fuzz bench power)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${extra}/CMakeLists.txt)

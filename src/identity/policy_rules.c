@@ -10,6 +10,7 @@
 #include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 #include "tessera/identity/administrators.h"
+#include "tessera/model/rule_built_in.h"
 #include "tessera/model/rule_reach.h"
 
 enum { RULES_MAX = 512 };
@@ -17,11 +18,12 @@ enum { RULES_MAX = 512 };
 struct named_rule {
     char *name, *text;
     struct rule_tree tree;
-    int mark; /* used while looking for circles */
+    int mark; /* of the search for circles; 0: no rule of the file leads here */
 };
 struct policy_rules {
     struct named_rule items[RULES_MAX];
     size_t count;
+    struct named_rule built_in[RULE_BUILT_IN_COUNT]; /* without names and texts */
 };
 
 /* What services usually say about administrators. A file may define these differently. */
@@ -75,6 +77,17 @@ static struct named_rule *find(const struct policy_rules *r, const char *name)
     return NULL;
 }
 
+/* What rule:@name refers to: the file's rule, or else the one that Glance has in its code. */
+static struct named_rule *referred(const struct policy_rules *r, const char *name)
+{
+    if (r == NULL) {
+        return NULL;
+    }
+    struct named_rule *own = find(r, name);
+    int number = own == NULL ? rule_built_in_find(name) : -1;
+    return number < 0 ? own : (struct named_rule *)(uintptr_t)&r->built_in[number];
+}
+
 static bool is_among(const char *const *names, size_t count, const char *name)
 {
     for (size_t i = 0; i < count; i++) {
@@ -92,20 +105,20 @@ static bool is_usual(const char *name)
 
 const struct rule_tree *policy_rules_tree(const struct policy_rules *rules, const char *name)
 {
-    const struct named_rule *rule = rules != NULL ? find(rules, name) : NULL;
+    const struct named_rule *rule = referred(rules, name);
     return rule != NULL ? &rule->tree : NULL;
 }
 
 bool policy_rules_know(const struct policy_rules *rules, const char *name)
 {
-    return (rules != NULL && find(rules, name) != NULL) || is_usual(name);
+    return referred(rules, name) != NULL || is_usual(name);
 }
 
 bool policy_rules_named(const void *rules, const char *name, const struct caller *caller,
                         const json_t *image)
 {
     const struct policy_rules *r = rules;
-    const struct named_rule *rule = r != NULL ? find(r, name) : NULL;
+    const struct named_rule *rule = referred(r, name);
     return rule != NULL ? rule_ask(&rule->tree, policy_rules_named, r, caller, image)
                         : is_usual(name) && (caller->local_admin || caller_is_admin(caller));
 }
@@ -113,7 +126,7 @@ bool policy_rules_named(const void *rules, const char *name, const struct caller
 bool policy_rules_certain(const struct policy_rules *rules, const char *name, bool result,
                           const struct caller *caller, const json_t *known)
 {
-    const struct named_rule *rule = rules != NULL ? find(rules, name) : NULL;
+    const struct named_rule *rule = referred(rules, name);
     return rule != NULL ? rule_certain(&rule->tree, result, rules, caller, known)
                         : policy_rules_named(rules, name, caller, known) == result;
 }
@@ -158,6 +171,11 @@ static bool is_used(const struct policy_rules *r, const struct property_rules *p
 {
     for (size_t i = 0; i < r->count; i++) {
         if (rule_refers(&r->items[i].tree, name)) {
+            return true;
+        }
+    }
+    for (size_t i = 0; i < RULE_BUILT_IN_COUNT; i++) {
+        if (r->built_in[i].mark != 0 && rule_refers(&r->built_in[i].tree, name)) {
             return true;
         }
     }
@@ -257,23 +275,24 @@ static int read_json(struct policy_rules *r, const char *text, size_t size, stru
 }
 
 /* No rule may refer to itself, even through others, or to a rule that does not exist. */
-static int check_circle(struct policy_rules *r, struct named_rule *rule, struct err *err)
+static int check_circle(struct policy_rules *r, struct named_rule *rule, const char *name,
+                        struct err *err)
 {
     int rv = 0;
     if (rule->mark == 2) {
         return 0;
     }
     if (rule->mark == 1) {
-        return err_set(err, TSR_EINVAL, "%.60s: the rule refers to itself", rule->name);
+        return err_set(err, TSR_EINVAL, "%.60s: the rule refers to itself", name);
     }
     rule->mark = 1;
     for (int i = 0; i < rule->tree.count && rv == 0; i++) {
         const struct rule_node *n = &rule->tree.nodes[i];
-        struct named_rule *other = n->kind == RULE_NAMED ? find(r, n->value) : NULL;
+        struct named_rule *other = n->kind == RULE_NAMED ? referred(r, n->value) : NULL;
         if (n->kind == RULE_NAMED && other == NULL && !is_usual(n->value)) {
-            rv = err_set(err, TSR_EINVAL, "%.60s: there is no rule %.60s", rule->name, n->value);
+            rv = err_set(err, TSR_EINVAL, "%.60s: there is no rule %.60s", name, n->value);
         } else if (other != NULL) {
-            rv = check_circle(r, other, err);
+            rv = check_circle(r, other, n->value, err);
         }
     }
     rule->mark = 2;
@@ -309,8 +328,11 @@ int policy_rules_parse(const char *text, size_t size, struct policy_rules **out,
         rv = begins_as_json(copy) ? read_json(r, copy, strlen(copy), err)
                                   : rules_yaml_read(&(struct rules_sink){add, r}, copy, err);
     }
+    for (int i = 0; rv == 0 && i < RULE_BUILT_IN_COUNT; i++) {
+        rv = rule_parse(rule_built_in_text(i), &r->built_in[i].tree, err);
+    }
     for (size_t i = 0; rv == 0 && i < r->count; i++) {
-        rv = check_circle(r, &r->items[i], err);
+        rv = check_circle(r, &r->items[i], r->items[i].name, err);
     }
     if (rv != 0) {
         policy_rules_free(r);
@@ -326,6 +348,9 @@ void policy_rules_free(struct policy_rules *r)
         free(r->items[i].name);
         free(r->items[i].text);
         rule_free(&r->items[i].tree);
+    }
+    for (size_t i = 0; r != NULL && i < RULE_BUILT_IN_COUNT; i++) {
+        rule_free(&r->built_in[i].tree);
     }
     free(r);
 }

@@ -1,15 +1,16 @@
 /* A file of protected properties: which roles or rules may create, read, update, delete them. */
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "identity/rule.h"
+#include "identity/sections.h"
 #include "tessera/base/pattern.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 #include "tessera/base/text_file.h"
 
-enum { SECTIONS_MAX = 128, LINE_SIZE = 2048 };
+enum { SECTIONS_MAX = 128, ROLE_SIZE = 1024 /* Keystone allows 255 characters */ };
 
 struct section {
     struct pattern *expression;
@@ -20,27 +21,38 @@ struct section {
 struct property_rules {
     bool policies;
     const struct policy_rules *rules;
+    struct policy_rules *built_in; /* stands for a policy file if there is none */
     struct section items[SECTIONS_MAX];
     size_t count;
 };
 
-static const char *const act_names[PROPERTY_ACTS] = {"create", "read", "update", "delete"};
+static const char *const act_names[] = {"create", "read", "update", "delete", NULL};
 
 /* --- asking --------------------------------------------------------------------------------- */
 
+/* Copies the first role of a @list, and returns the rest. Only commas separate roles, whose names
+ * may have blanks. */
+static const char *next_role(const char *list, char *role, size_t room)
+{
+    list += strspn(list, " \t\n");
+    size_t size = strcspn(list, ","), kept = size;
+    while (kept > 0 && strchr(" \t\n", list[kept - 1]) != NULL) {
+        kept--;
+    }
+    (void)snprintf(role, room, "%.*s", (int)kept, list);
+    return list + size + (list[size] == ',');
+}
+
 static bool roles_hold(const char *list, const struct caller *caller)
 {
-    char role[256];
+    char role[ROLE_SIZE];
     bool holds = false;
     while (*list != '\0') {
-        list += strspn(list, ", \t");
-        size_t size = strcspn(list, ", \t");
-        (void)snprintf(role, sizeof(role), "%.*s", (int)(size < 255 ? size : 255), list);
+        list = next_role(list, role, sizeof(role));
         if (strcmp(role, "!") == 0) {
             return false; /* whatever else the list names, as in Glance */
         }
         holds = holds || strcmp(role, "@") == 0 || rule_role(caller, role);
-        list += size;
     }
     return holds;
 }
@@ -48,14 +60,11 @@ static bool roles_hold(const char *list, const struct caller *caller)
 static bool list_strange(const char *list, char role_out[256])
 {
     while (*list != '\0') {
-        list += strspn(list, ", \t");
-        size_t size = strcspn(list, ", \t");
-        (void)snprintf(role_out, 256, "%.*s", (int)(size < 255 ? size : 255), list);
-        if (size > 0 && strcmp(role_out, "@") != 0 && strcmp(role_out, "!") != 0 &&
+        list = next_role(list, role_out, 256);
+        if (role_out[0] != '\0' && strcmp(role_out, "@") != 0 && strcmp(role_out, "!") != 0 &&
             !rule_role_known(role_out)) {
             return true;
         }
-        list += size;
     }
     return false;
 }
@@ -106,6 +115,25 @@ bool property_rules_refer(const struct property_rules *rules, const char *name)
     return false;
 }
 
+/* Whether a role's name consists of words that each mean something alone, as in `admin member`. */
+static bool hides_a_separator(const char *list)
+{
+    char role[ROLE_SIZE], *rest = NULL;
+    while (*list != '\0') {
+        unsigned words = 0, known = 0;
+        list = next_role(list, role, sizeof(role));
+        for (char *w = strtok_r(role, " \t\n", &rest); w != NULL;
+             w = strtok_r(NULL, " \t\n", &rest)) {
+            words++;
+            known += rule_role_known(w) || strcmp(w, "@") == 0 || strcmp(w, "!") == 0;
+        }
+        if (words > 1 && known == words) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void line_doubts(const struct property_rules *rules, const struct section *s, int act,
                         rules_doubt_cb tell, void *arg)
 {
@@ -113,6 +141,13 @@ static void line_doubts(const struct property_rules *rules, const struct section
     char name[80], text[RULE_DOUBT_SIZE];
     (void)snprintf(name, sizeof(name), "[%.60s] %s", s->text, act_names[act]);
     rule_doubts(tree, name, tell, arg);
+    if (!rules->policies && hides_a_separator(s->who[act])) {
+        (void)snprintf(text, sizeof(text),
+                       "%s: only commas separate roles, as in Glance, so words without one between "
+                       "them name a single role",
+                       name);
+        tell(arg, text);
+    }
     for (int i = 0; i < tree->count; i++) {
         const struct rule_node *n = &tree->nodes[i];
         if (n->kind == RULE_NAMED && !policy_rules_know(rules->rules, n->value)) {
@@ -144,101 +179,92 @@ void property_rules_doubts(const struct property_rules *rules, rules_doubt_cb te
 
 /* --- reading -------------------------------------------------------------------------------- */
 
-/* Only a # behind a closing bracket and a blank begins a comment, since expressions may have one.
- */
-static void cut_comment(char *line)
+/* Removes the comments and quotes from each line of a @value. */
+static int clean_value(char *value, bool policies, struct err *err)
 {
-    for (char *at = strchr(line, ']'); at != NULL; at = strchr(at + 1, ']')) {
-        size_t blanks = strspn(at + 1, " \t");
-        if (blanks > 0 && at[1 + blanks] == '#') {
-            at[1] = '\0';
+    char *to = value;
+    for (char *line = value, *end; line != NULL; line = end) {
+        end = strchr(line, '\n');
+        if (end != NULL) {
+            *end++ = '\0';
         }
-    }
-}
-
-static int section_begin(struct property_rules *r, char *line, struct err *err)
-{
-    cut_comment(line);
-    size_t n = strlen(line);
-    if (n < 3 || line[n - 1] != ']' || r->count == SECTIONS_MAX) {
-        return err_set(err, TSR_EINVAL,
-                       r->count == SECTIONS_MAX ? "too many sections" : "[expression] is expected");
-    }
-    line[n - 1] = '\0';
-    struct section *s = &r->items[r->count++];
-    struct err why = {0};
-    int rv = pattern_compile(line + 1, &s->expression, &why);
-    if (rv != 0) {
-        return err_set(err, rv, "%.80s: %.120s", line + 1, why.msg);
-    }
-    s->text = strdup(line + 1);
-    return s->text != NULL ? 0 : err_set(err, TSR_ENOMEM, "out of memory");
-}
-
-static int act_of(const char *name, size_t size)
-{
-    for (int i = 0; i < PROPERTY_ACTS; i++) {
-        if (strlen(act_names[i]) == size && memcmp(act_names[i], name, size) == 0) {
-            return i;
+        int rv = policies ? text_value(line, "#", err) : text_list(line, "#", err);
+        if (rv != 0) {
+            return rv;
         }
-    }
-    return -1;
-}
-
-static int section_line(struct property_rules *r, char *line, struct err *err)
-{
-    size_t size = strcspn(line, " \t=:");
-    char *value = line + size + strspn(line + size, " \t");
-    int act = act_of(line, size);
-    struct err why = {0};
-    if (r->count == 0 || act < 0 || (*value != '=' && *value != ':')) {
-        return err_set(err, TSR_EINVAL, "create, read, update or delete = WHO is expected");
-    }
-    struct section *s = &r->items[r->count - 1];
-    value++;
-    value += strspn(value, " \t");
-    if (s->who[act] != NULL) {
-        return err_set(err, TSR_EINVAL, "%s is there twice", act_names[act]);
-    }
-    int rv = r->policies ? text_value(value, "#", &why) : text_list(value, "#", &why);
-    if (rv != 0) {
-        return err_set(err, rv, "%s: %.200s", act_names[act], why.msg);
-    }
-    s->who[act] = strdup(value);
-    if (s->who[act] == NULL) {
-        return err_set(err, TSR_ENOMEM, "out of memory");
-    }
-    if (!r->policies) {
-        return 0;
-    }
-    /* The name of a rule of the policy file, or a rule itself. */
-    char text[LINE_SIZE + 8];
-    bool bare = value[0] != '\0' && strpbrk(value, ":@! ()") == NULL;
-    (void)snprintf(text, sizeof(text), "%s%s", bare ? "rule:" : "", value);
-    rv = rule_parse(text, &s->rule[act], &why);
-    return rv == 0 ? 0 : err_set(err, rv, "%.200s", why.msg);
-}
-
-static int section_check(const struct property_rules *r, struct err *err)
-{
-    for (int act = 0; r->count > 0 && act < PROPERTY_ACTS; act++) {
-        if (r->items[r->count - 1].who[act] == NULL) {
-            return err_set(err, TSR_EINVAL, "the section has no rule for %s", act_names[act]);
-        }
+        size_t size = strlen(line);
+        memmove(to, line, size);
+        to += size;
+        *to++ = end == NULL ? '\0' : policies ? ' ' : '\n';
     }
     return 0;
 }
 
-static int read_line(struct property_rules *r, char *line, struct err *err)
+/* Glance puts "rule:" before the value, so its first word is a rule's name. Here the value may also
+ * be a whole rule. An empty one admits nobody, unlike an empty rule of the policy file. */
+static int parse_policy(const struct property_rules *r, const char *value, struct rule_tree *out,
+                        struct err *err)
 {
-    if (line[0] == '\0' || line[0] == '#' || line[0] == ';') {
-        return 0;
+    buf_auto_t text = {0};
+    char first[256];
+    value += strspn(value, " ");
+    (void)snprintf(first, sizeof(first), "%.*s", (int)strcspn(value, " \t"), value);
+    bool named = policy_rules_know(r->rules, first) ||
+                 (strpbrk(first, ":@!()") == NULL && !str_ieq(first, "not"));
+    if (buf_printf(&text, "%s%s", value[0] == '\0' ? "!" : named ? "rule:" : "", value) != 0) {
+        return err_set(err, TSR_ENOMEM, "out of memory");
     }
-    if (line[0] != '[') {
-        return section_line(r, line, err);
+    return rule_parse(text.data, out, err);
+}
+
+static int read_act(const struct property_rules *r, const json_t *file, const json_t *section,
+                    struct section *s, int act, struct err *err)
+{
+    buf_auto_t value = {0};
+    struct err why = {0};
+    unsigned line = (unsigned)json_int(section, "line", 0);
+    int rv = sections_value(file, section, act_names[act], &value, &line);
+    if (rv == TSR_ENOENT) {
+        return err_set(err, TSR_EINVAL, "line %u: the section has no rule for %s", line,
+                       act_names[act]);
     }
-    int rv = section_check(r, err);
-    return rv != 0 ? rv : section_begin(r, line, err);
+    if (rv != 0) {
+        return err_set(err, rv, "line %u: %s: %s", line, act_names[act],
+                       rv == TSR_EINVAL ? "it refers to itself, or is too long" : "out of memory");
+    }
+    s->who[act] = strdup(value.size > 0 ? value.data : "");
+    if (s->who[act] == NULL) {
+        return err_set(err, TSR_ENOMEM, "out of memory");
+    }
+    rv = clean_value(s->who[act], r->policies, &why);
+    if (rv == 0 && r->policies) {
+        rv = parse_policy(r, s->who[act], &s->rule[act], &why);
+    }
+    return rv == 0 ? 0 : err_set(err, rv, "line %u: %s: %.200s", line, act_names[act], why.msg);
+}
+
+static int read_section(struct property_rules *r, const json_t *file, const json_t *section,
+                        struct err *err)
+{
+    const char *name = json_str(section, "name");
+    unsigned line = (unsigned)json_int(section, "line", 0);
+    struct err why = {0};
+    if (r->count == SECTIONS_MAX) {
+        return err_set(err, TSR_EINVAL, "line %u: too many sections", line);
+    }
+    struct section *s = &r->items[r->count++];
+    int rv = pattern_compile(name, &s->expression, &why);
+    if (rv != 0) {
+        return err_set(err, rv, "line %u: %.80s: %.120s", line, name, why.msg);
+    }
+    s->text = strdup(name);
+    if (s->text == NULL) {
+        return err_set(err, TSR_ENOMEM, "out of memory");
+    }
+    for (int act = 0; rv == 0 && act < PROPERTY_ACTS; act++) {
+        rv = read_act(r, file, section, s, act, err);
+    }
+    return rv;
 }
 
 int property_rules_parse(const char *text, size_t size, bool policies,
@@ -247,36 +273,24 @@ int property_rules_parse(const char *text, size_t size, bool policies,
 {
     struct property_rules *r = calloc(1, sizeof(*r));
     char_auto_t *copy = calloc(1, size + 1);
-    char *at = copy, line[LINE_SIZE];
-    struct err why = {0};
+    json_auto_t *file = NULL;
     if (r == NULL || copy == NULL) {
         free(r);
         return err_set(err, TSR_ENOMEM, "out of memory");
     }
     memcpy(copy, text, size);
-    r->policies = policies;
-    r->rules = rules;
     int rv = text_clean(copy, size, TEXT_LINES, err);
-    for (unsigned number = 1; rv == 0 && *at != '\0'; number++) {
-        size_t n = strcspn(at, "\n");
-        if (n >= sizeof(line)) {
-            rv = err_set(err, TSR_EINVAL, "line %u: too long", number);
-            break;
-        }
-        memcpy(line, at, n);
-        while (n > 0 && isspace((unsigned char)line[n - 1])) {
-            n--;
-        }
-        line[n] = '\0';
-        at += strcspn(at, "\n");
-        at += *at == '\n';
-        rv = read_line(r, line + strspn(line, " \t"), &why);
-        if (rv != 0) {
-            (void)err_set(err, rv, "line %u: %.220s", number, why.msg);
-        }
-    }
     if (rv == 0) {
-        rv = section_check(r, err);
+        rv = sections_read(copy, act_names, &file, err);
+    }
+    if (rv == 0 && policies && rules == NULL) {
+        rv = policy_rules_parse("{}", 2, &r->built_in, err);
+    }
+    r->policies = policies;
+    r->rules = rules != NULL ? rules : r->built_in;
+    const json_t *sections = json_arr(file, "sections");
+    for (size_t i = 0; rv == 0 && i < json_array_size(sections); i++) {
+        rv = read_section(r, file, json_array_get(sections, i), err);
     }
     if (rv != 0) {
         property_rules_free(r);
@@ -297,5 +311,6 @@ void property_rules_free(struct property_rules *r)
             rule_free(&s->rule[act]);
         }
     }
+    policy_rules_free(r != NULL ? r->built_in : NULL);
     free(r);
 }

@@ -33,7 +33,7 @@ bool policy_rules_named(const void *rules, const char *name, const struct caller
 /* rule_certain for rule:@name. */
 bool policy_rules_certain(const struct policy_rules *rules, const char *name, bool result,
                           const struct caller *caller, const json_t *known);
-/* NULL: there is no rule of that name, or @rules is NULL. */
+/* What rule:@name refers to. NULL: nothing, or @rules is NULL. */
 const struct rule_tree *policy_rules_tree(const struct policy_rules *rules, const char *name);
 /* Whether rule:@name means something. */
 bool policy_rules_know(const struct policy_rules *rules, const char *name);

@@ -6,6 +6,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/model/rule.h"
+#include "tessera/model/rule_built_in.h"
 
 enum { REFERENCES_DEEP_MAX = 512 }; /* as many rules as a host accepts */
 
@@ -144,10 +145,18 @@ static unsigned of_node(struct survey *s, const struct rule_node *n, const unsig
     return NEITHER;
 }
 
+/* Glance's own rules count only where a rule of the file refers to them. */
+static const char *text_of_named(const struct survey *s, const char *name)
+{
+    const char *text = s->text_of(s->file, name);
+    int number = text == NULL && s->depth > 0 ? rule_built_in_find(name) : -1;
+    return number < 0 ? text : rule_built_in_text(number);
+}
+
 /* The names for administrators, which need no rule in the file, admit neither. */
 static unsigned of_named(struct survey *s, const char *name)
 {
-    const char *text = s->text_of(s->file, name);
+    const char *text = text_of_named(s, name);
     unsigned outcomes[RULE_NODES_MAX] = {0};
     struct rule_tree tree;
     struct err err = {0};

@@ -101,7 +101,16 @@ static void lines_let_in_whom_they_let_in_there(void **state)
         {"@,!", false, false, false, NULL},
         {"context_is_admin", true, true, false, NULL},
         {"mine", true, false, true, NULL},
-        {"default", true, false, false, "[.*] update: nobody passes rule:default,"},
+        {"default", true, true, true, NULL},
+        {"service_api", true, true, false, NULL},
+        {"context_is_admin or rule:mine", true, true, true, NULL},
+        {"misspelt", true, false, false, "[.*] update: nobody passes rule:misspelt,"},
+        {"", true, false, false, NULL},
+        {"# nobody", true, false, false, NULL},
+        {"Billing Member", false, false, false, NULL},
+        {"admin member", false, false, false, "only commas separate roles"},
+        {"admin, # and\n  member", false, true, true, NULL},
+        {"%(who)s\nWho = member", false, false, true, NULL},
         {"not user_name:bob", true, true, true, "[.*] update: nobody passes user_name:bob,"},
     };
     struct policy_rules *policy = policy_of("mine: role:member\n");
@@ -148,7 +157,35 @@ static void rules_that_do_less_than_in_glance_are_named(void **state)
     }
 }
 
-TEST_MAIN(cmocka_unit_test(expressions_that_are_found_within_a_name_are_named),
+static void a_rule_may_refer_to_those_in_glances_code(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *file;
+        int admin, member;
+    } rows[] = {
+        {"copy_image: rule:service_api", 1, 0},
+        {"copy_image: rule:add_metadef_tag", 1, 0},
+        {"copy_image: rule:get_task", 1, 1},
+        {"copy_image: rule:get_task\ndefault: '!'", 0, 0},
+        {"copy_image: rule:fetch_image_location\nservice_api: role:member and not role:admin", 0,
+         1},
+        {"get_image: rule:copy_image", -1, -1},
+    };
+    for (size_t n = 0; n < array_len(rows); n++) {
+        struct policy_rules *policy = policy_of(rows[n].file);
+        check_int(policy_rules_ask(policy, "copy_image", &admin, NULL), rows[n].admin);
+        check_int(policy_rules_ask(policy, "copy_image", &member, NULL), rows[n].member);
+        check_str(policy_rules_unused(policy, NULL, &(size_t){0}), NULL);
+        policy_rules_free(policy);
+    }
+    static const char circle[] = "default: rule:get_task";
+    struct policy_rules *policy = NULL;
+    check_code(policy_rules_parse(circle, strlen(circle), &policy, NULL), TSR_EINVAL);
+}
+
+TEST_MAIN(cmocka_unit_test(a_rule_may_refer_to_those_in_glances_code),
+          cmocka_unit_test(expressions_that_are_found_within_a_name_are_named),
           cmocka_unit_test(the_advice_finds_a_name_anywhere_or_at_its_beginning),
           cmocka_unit_test(lines_let_in_whom_they_let_in_there),
           cmocka_unit_test(administrators_need_no_policy_file),

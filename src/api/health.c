@@ -37,10 +37,14 @@ static unsigned objections(const struct api_req *r, enum duty duty)
     return fitness_objections(duty, health.flaws, (health.outranked >> duty & 1) != 0);
 }
 
-/* A superseded host has a quorum, but it refuses all users (stale.c). */
-static bool is_superseded(const struct api_req *r)
+/* Why the host refuses all users, whatever its flaws are (stale.c). NULL: it does not. */
+static const char *why_no_users(const struct api_req *r)
 {
-    return health_of(r).superseded;
+    struct cluster_health health = health_of(r);
+    if (health.removed) {
+        return "removed from the cluster\n";
+    }
+    return health.superseded ? "another host has taken over\n" : NULL;
 }
 
 /* @able: the route's own condition. @otherwise: the reason if no flaw has a text for it. */
@@ -60,8 +64,9 @@ static void answer_for(struct api_req *r, enum duty duty, bool able, const char 
         {FLAW_DEAF, "consensus port blocked\n"},
         {FLAW_NO_KEYSTONE, "cannot use Keystone\n"},
     };
-    if (duty != DUTY_STAY && is_superseded(r)) {
-        answer(r, false, "another host has taken over\n");
+    const char *refusal = why_no_users(r);
+    if (duty != DUTY_STAY && refusal != NULL) {
+        answer(r, false, refusal);
         return;
     }
     unsigned flaws = objections(r, duty);
@@ -88,7 +93,7 @@ static void ready(struct api_req *r)
 
 static void healthcheck(struct api_req *r)
 {
-    bool good = objections(r, DUTY_READY) == 0 && !is_superseded(r);
+    bool good = objections(r, DUTY_READY) == 0 && why_no_users(r) == NULL;
     api_text(r, good ? 200 : 503, "text/plain", good ? "OK" : "UNAVAILABLE");
 }
 

@@ -16,7 +16,8 @@
  * on with 503 where it would refuse a request for good, unless no change could alter that refusal.
  *
  * A superseded host is a majority by itself, but users and rights now change on the host that has
- * taken over (cluster/members/superseded.c). So it refuses everything that needs rights.
+ * taken over (cluster/members/superseded.c). So it refuses everything that needs rights. So does
+ * a host that knows that it was removed, because it will never hear of a change again.
  *
  * Users of the local socket are root on this host, and keep all rights. */
 #include "api/stale.h"
@@ -242,11 +243,15 @@ static bool changes_something(const struct api_req *r)
 }
 
 /* A cache sends the data of a snapshot without a token, because the upload has its own secret. */
+static bool serves_a_user(const struct api_req *r)
+{
+    return !r->local && (route_checks_rights(r) || (r->route->flags & API_DATA) != 0);
+}
+
 static bool refuse_if_superseded(struct api_req *r)
 {
     struct cluster_health health = {.superseded = false};
-    bool needs_rights = route_checks_rights(r) || (r->route->flags & API_DATA) != 0;
-    if (r->o->cluster != NULL && !r->local && needs_rights) {
+    if (r->o->cluster != NULL && serves_a_user(r)) {
         cluster_health(r->o->cluster, &health);
     }
     if (health.superseded) {
@@ -260,10 +265,12 @@ static bool refuse_if_superseded(struct api_req *r)
 bool api_stale_may_begin(struct api_req *r)
 {
     struct cluster_health health = {.removed = false};
-    if (changes_something(r) && r->o->cluster != NULL && (r->route->flags & API_UNFORMED) == 0) {
+    bool changes = changes_something(r) && (r->route->flags & API_UNFORMED) == 0;
+    if (r->o->cluster != NULL && (changes || serves_a_user(r))) {
         cluster_health(r->o->cluster, &health);
     }
     if (health.removed) {
+        http_set_header(r->http, "X-Tessera-Removed", "true");
         api_error(r, TSR_ENOQUORUM, NULL);
         return false;
     }

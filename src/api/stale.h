@@ -30,8 +30,8 @@ bool api_stale_token_again(struct api_req *r);
  * request. False: it does not, and the reply was made. Otherwise the caller has those rights that
  * are still reliable. */
 bool api_stale_rights(struct api_req *r);
-/* A host that was removed from the cluster changes nothing, and a superseded one serves no user.
- * False: the request was refused, and the reply was made. */
+/* A host that was removed from the cluster changes nothing. It serves no user, and nor does a
+ * superseded one. False: the request was refused, and the reply was made. */
 bool api_stale_may_begin(struct api_req *r);
 /* A host may learn that it is superseded while an upload runs. Its client must not rely on that
  * change. False: the reply was made. */

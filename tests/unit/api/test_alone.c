@@ -204,8 +204,9 @@ static void a_host_that_was_removed_says_so(void **state)
     check_int(ask(READS_MS, owner.token, "/v2/images/%s", OPEN), 200);
     check_str(reply_header("X-Tessera-Removed"), "");
     health.removed = true;
-    check_int(ask(READS_MS, owner.token, "/v2/images/%s", OPEN), 200);
+    check_int(ask(READS_MS, owner.token, "/v2/images/%s", OPEN), 503);
     check_str(reply_header("X-Tessera-Removed"), "true");
+    check_int(ask(0, owner.token, "/v2/images/%s", OWN), 503);
     check_int(ask(READS_MS, owner.token, "/v2/images", OWN), 503);
     check(reply_says(REMOVED));
     for (size_t i = 0; i < array_len(changes); i++) {

@@ -13,6 +13,7 @@
 #include "tessera/client/interrupt.h"
 #include "tessera/sys/inherited.h"
 #include "tessera/sys/output.h"
+#include "tessera/sys/time_zone.h"
 
 static int check_and_run(struct cli *cli, const struct cli_command *c)
 {
@@ -96,6 +97,7 @@ static int run_cli(int argc, char **argv)
 int main(int argc, char **argv)
 {
     inherited_files();
+    time_zone_use_utc();
     clouds_clean_variables();
     int rv = run_cli(argc, argv);
     return interrupt_end(output_end("tessera") || rv != CLI_OK ? rv : CLI_FAILED);

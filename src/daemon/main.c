@@ -23,6 +23,7 @@
 #include "tessera/sys/output.h"
 #include "tessera/sys/signal.h"
 #include "tessera/model/installed.h"
+#include "tessera/sys/time_zone.h"
 
 static const char usage[] =
     "usage: tesserad [--config FILE]   run this host's daemon in the foreground\n"
@@ -246,6 +247,7 @@ static void prepare_process(void)
     (void)log_find_journal("/run/systemd/journal/socket");
     json_memory_or_end();
     memory_limit_arenas();
+    time_zone_use_utc();
 }
 
 int main(int argc, char **argv)

@@ -651,6 +651,7 @@ void assembly_stop(struct assembly *a)
     if (a != NULL) {
         end_pass(a, SESSION_FAILED);
         resend_cancel(&a->outcome);
+        room_wait_end(&a->room);
         pieces_release(&a->upload);
         *a->handle = NULL;
         free(a);

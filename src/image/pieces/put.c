@@ -72,6 +72,7 @@ static void answer(void *arg)
         p->o.on_ready(p->o.arg, status, NULL, &p->err);
     }
     json_decref(result);
+    room_wait_end(&p->room);
     piece_parts_free(&p->parts);
     buf_free(&p->rest);
     pieces_release(&p->upload);

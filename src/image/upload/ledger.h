@@ -78,11 +78,15 @@ struct room_wait {
     uint64_t since_ms;  /* when this shortage was first noticed */
     uint64_t asked_ms;  /* when `waits` was decided; 0: never */
     uint64_t behind_ms; /* when others were last seen that give way first; 0: never */
+    uint64_t holder_ms; /* when an upload in pieces last gave way, or else was first looked for */
     bool waits;
+    struct room_search *search; /* for an upload in pieces that holds room; NULL: none runs */
 };
 /* Whether the data of the image, which finds no room, should wait because others give way. */
 bool room_wait_more(struct room_wait *r, struct image_ctx *ctx, const char *image_id);
-/* Whether that call would take the room of an upload in pieces. */
+/* The owner of @r calls this before it frees it. */
+void room_wait_end(struct room_wait *r);
+/* Whether that call might take the room of an upload in pieces. */
 bool room_would_evict(struct image_ctx *ctx, const char *image_id);
 
 #endif

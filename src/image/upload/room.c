@@ -4,7 +4,10 @@
  * behind it in this order, and until their data is gone.
  *
  * A session notices the full disks itself, and ends. An upload in pieces may be idle, so the one
- * that needs its room marks it as failed, and the hosts drop its pieces. */
+ * that needs its room marks it as failed, and the hosts drop its pieces. Its record does not say
+ * whether it holds any room, so the hosts are asked first, and one without pieces is skipped.
+ */
+#include <stdlib.h>
 #include <string.h>
 
 #include "image/pieces/pieces.h"
@@ -12,6 +15,8 @@
 #include "tessera/base/assert.h"
 #include "tessera/model/image_status.h"
 #include "tessera/base/log.h"
+#include "tessera/base/need.h"
+#include "tessera/base/str.h"
 #include "tessera/meta.h"
 #include "tessera/meta/uploads.h"
 
@@ -102,8 +107,9 @@ static bool sessions_give_way(struct meta_view *view, const struct rank *own, bo
 struct eviction {
     const char *image; /* that needs the room */
     struct pieces_upload victim;
-    struct rank last;   /* of the victim, or else of the image */
-    int64_t dropped_at; /* of the latest eviction */
+    struct rank last;         /* of the victim, or else of the image */
+    int64_t dropped_at;       /* of the latest eviction */
+    const struct rank *empty; /* NULL, or the uploads from this one on hold no room */
 };
 
 static int consider_victim(void *arg, const struct pieces_upload *u)
@@ -115,7 +121,7 @@ static int consider_victim(void *arg, const struct pieces_upload *u)
     }
     e->dropped_at = u->dropped_at > e->dropped_at ? u->dropped_at : e->dropped_at;
     if (!other.dropped && (u->state == PIECES_UPLOADING || other.failed) &&
-        is_behind(&other, &e->last)) {
+        is_behind(&other, &e->last) && (e->empty == NULL || is_behind(e->empty, &other))) {
         pieces_release(&e->victim);
         e->victim = pieces_retain(u);
         e->last = other;
@@ -123,20 +129,110 @@ static int consider_victim(void *arg, const struct pieces_upload *u)
     return 0;
 }
 
-/* Whether an upload in pieces is behind @own. The last one is made to give way, unless the room of
- * another one is still coming back. */
-static bool pieces_give_way(struct image_ctx *ctx, struct meta_view *view, const struct rank *own)
+static bool is_returning(const struct image_ctx *ctx, const struct eviction *e)
+{
+    return e->dropped_at != 0 && loop_wall_us(ctx->loop) - e->dropped_at < DROPPED_US;
+}
+
+/* Goes through the uploads in pieces from the last one on, until one of them holds room. */
+struct room_search {
+    struct room_wait *wait;
+    struct image_ctx *ctx;
+    char image[64]; /* that needs the room */
+    struct pieces_upload candidate;
+    bool asks_for_partial;
+    struct piece_fanout *list;
+};
+
+void room_wait_end(struct room_wait *r)
+{
+    if (r->search != NULL) {
+        pieces_list_cancel(&r->search->list);
+        pieces_release(&r->search->candidate);
+        free(r->search);
+        r->search = NULL;
+    }
+}
+
+static void on_listed(void *arg, int status, struct piece_set *set);
+
+/* Takes @candidate. */
+static void ask_hosts(struct room_search *s, struct pieces_upload candidate)
+{
+    pieces_release(&s->candidate);
+    s->candidate = candidate;
+    s->asks_for_partial = false;
+    s->list = pieces_list(s->ctx, &s->candidate, on_listed, s);
+}
+
+/* False: no candidate is left, or another upload has given way meanwhile. */
+static bool ask_about_next(struct room_search *s)
+{
+    meta_view_auto_t *view = NULL;
+    if (meta_view_open(s->ctx->meta, &view) != 0) {
+        return false;
+    }
+    struct rank empty = rank_of_pieces(&s->candidate);
+    struct eviction e = {.image = s->image, .last = rank_of(view, s->image), .empty = &empty};
+    if (e.last.image != NULL && !e.last.dropped &&
+        pieces_each(view, NULL, consider_victim, &e) == 0 && e.victim.id != NULL &&
+        !is_returning(s->ctx, &e)) {
+        ask_hosts(s, e.victim);
+        return true;
+    }
+    pieces_release(&e.victim);
+    return false;
+}
+
+static bool has_pieces(const struct piece_set *set)
+{
+    for (uint32_t i = 0; i < set->count; i++) {
+        if (set->found[i].hosts != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void on_listed(void *arg, int status, struct piece_set *set)
+{
+    struct room_search *s = arg;
+    s->list = NULL;
+    if (status == 0 && has_pieces(set)) {
+        log_info("image", "upload in pieces id=%s gives up its room, as the hosts are full",
+                 s->candidate.id);
+        pieces_submit(s->ctx, pieces_evict(s->ctx, &s->candidate));
+        s->wait->holder_ms = loop_now_ms(s->ctx->loop) + 1;
+        room_wait_end(s->wait);
+    } else if (s->candidate.by_manifest && !s->asks_for_partial) {
+        s->asks_for_partial = true;
+        s->list = pieces_list_own(s->ctx, &s->candidate, on_listed, s);
+    } else if (!ask_about_next(s)) {
+        room_wait_end(s->wait);
+    }
+}
+
+/* Whether to wait for the uploads in pieces behind @own. The last one that holds room is made to
+ * give way, unless the room of another one is still coming back. Those that seem to hold none get
+ * a moment, because the first piece of one may be under way. */
+static bool pieces_give_way(struct room_wait *r, struct image_ctx *ctx, struct meta_view *view,
+                            const struct rank *own)
 {
     struct eviction e = {.image = own->image, .last = *own};
     bool found = pieces_each(view, NULL, consider_victim, &e) == 0 && e.victim.id != NULL;
-    bool returning = e.dropped_at != 0 && loop_wall_us(ctx->loop) - e.dropped_at < DROPPED_US;
-    if (found && !returning) {
-        log_info("image", "upload in pieces id=%s gives up its room, as the hosts are full",
-                 e.victim.id);
-        pieces_submit(ctx, pieces_evict(ctx, &e.victim));
+    bool returning = is_returning(ctx, &e);
+    if (returning || r->holder_ms == 0) {
+        r->holder_ms = r->asked_ms;
+    }
+    bool hopes = found && r->asked_ms < r->holder_ms + RETURN_MS;
+    if (hopes && !returning && r->search == NULL) {
+        r->search = tsr_need(malloc(sizeof(*r->search)));
+        *r->search = (struct room_search){.wait = r, .ctx = ctx};
+        (void)str_copy(r->search->image, sizeof(r->search->image), own->image);
+        ask_hosts(r->search, pieces_retain(&e.victim));
     }
     pieces_release(&e.victim);
-    return found || returning;
+    return hopes || returning || r->search != NULL;
 }
 
 bool room_would_evict(struct image_ctx *ctx, const char *image_id)
@@ -166,7 +262,7 @@ static bool decide(struct room_wait *r, struct image_ctx *ctx, struct meta_view 
     if (own.image == NULL || own.dropped || r->asked_ms - r->since_ms >= WAIT_MAX_MS) {
         return false;
     }
-    bool pieces = ctx->pieces != NULL && pieces_give_way(ctx, view, &own);
+    bool pieces = ctx->pieces != NULL && pieces_give_way(r, ctx, view, &own);
     if (sessions_give_way(view, &own, &others)) {
         r->behind_ms = r->asked_ms;
     }
@@ -183,6 +279,7 @@ bool room_wait_more(struct room_wait *r, struct image_ctx *ctx, const char *imag
         return r->waits;
     }
     if (r->asked_ms == 0 || now - r->asked_ms >= CALM_MS) {
+        room_wait_end(r);
         *r = (struct room_wait){.since_ms = now};
     }
     r->asked_ms = now;

@@ -427,6 +427,40 @@ static void the_first_upload_waits_for_the_room_of_the_last(void **state)
     image_piece_abort(put.p);
 }
 
+static void uploads_that_hold_no_room_do_not_give_way(void **state)
+{
+    (void)state;
+    struct upload_ids first = {0}, holder = {0}, empty[3] = {0};
+    struct put put = {0};
+    const struct image_piece_options o = {.caller = &s.w.owner,
+                                          .id = first.id,
+                                          .content_length = -1,
+                                          .on_ready = put_ready,
+                                          .on_drain = put_drain,
+                                          .on_fail = put_failed,
+                                          .arg = &put};
+    start(&first, PIECE);
+    virtual_sleep(&s.w.c.v, 10);
+    start(&holder, PIECE);
+    for (size_t i = 0; i < array_len(empty); i++) {
+        virtual_sleep(&s.w.c.v, 10);
+        start(&empty[i], PIECE);
+    }
+    check_ok(put_bytes(1, &holder, 0, 2, PIECE, NULL));
+    tell_room(0);
+    image_piece_start(&s.ctx[1], &o, &put.p);
+    virtual_sleep(&s.w.c.v, 5000);
+    check_str(settled(&holder, NULL), "failed");
+    check_int(kept(), 0);
+    /* No room comes back, and the others have none to give. */
+    virtual_sleep(&s.w.c.v, 20000);
+    check(put.ready.done);
+    check_code(put.ready.status, TSR_ENOSPC);
+    for (size_t i = 0; i < array_len(empty); i++) {
+        check_str(settled(&empty[i], NULL), "uploading");
+    }
+}
+
 static bool host_has_pieces(unsigned id)
 {
     uint8_t upload[SESSION_ID_SIZE] = {0};
@@ -637,6 +671,7 @@ TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(a_piece_that_a_host_cannot_keep_is_sent_again),
           CASE(sealed_uploads_wait_for_a_place), CASE(the_largest_cluster_takes_pieces),
           CASE(the_first_upload_waits_for_the_room_of_the_last),
+          CASE(uploads_that_hold_no_room_do_not_give_way),
           CASE(pieces_are_copied_when_a_host_returns_or_is_drained),
           CASE(a_copy_that_ends_after_its_seal_is_no_orphan),
           CASE(a_host_that_stops_copies_its_last_copies_first),

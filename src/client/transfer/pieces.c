@@ -331,10 +331,10 @@ int pieces_send(struct pieces *p, bool *useless_out)
 int pieces_begin(struct pieces *p)
 {
     json_t *answer = NULL;
-    char path[PIECES_PATH], other[ERR_ID_SIZE];
+    char path[PIECES_PATH], other[ERR_ID_SIZE], fingerprint[PIECES_FINGERPRINT];
     int rv = pieces_hash(p, PIECES_USUAL, p->offered_chunk_bytes), status = 0;
     struct pieces_start start = {.image = p->image,
-                                 .fingerprint = p->sums.digest,
+                                 .fingerprint = pieces_fingerprint(p, fingerprint),
                                  .size = p->size,
                                  .drops_image = !p->keeps,
                                  .chunk_digests = p->offered_chunk_bytes > 0};

@@ -15,6 +15,7 @@
 
 enum { PIECES_FROM = 32 * 1024 * 1024 };  /* smaller files are not worth continuing */
 enum { PIECES_USUAL = 32 * 1024 * 1024 }; /* the size of the pieces in a fingerprint */
+enum { PIECES_FINGERPRINT_HALF = 32, PIECES_FINGERPRINT = 2 * PIECES_FINGERPRINT_HALF + 1 };
 
 /* An upload into one image. */
 struct pieces {
@@ -23,6 +24,7 @@ struct pieces {
     const char *path;
     int64_t size;
     char id[64], image[64];
+    char options[PIECES_FINGERPRINT_HALF + 1]; /* a digest of the new image's fields, or "" */
     json_t *upload; /* as the service last told it; NULL: that is still to be asked */
     bool sealed;    /* by this run */
     bool keeps;     /* the image stays if nobody continues the upload */
@@ -50,7 +52,8 @@ struct pieces {
 
 enum pieces_found { PIECES_FOUND, PIECES_NONE, PIECES_NOT_TAKEN, PIECES_NO_ANSWER };
 /* Looks for an unfinished upload of this file. Its image must be exactly as the fields @image would
- * make a new one, or else be p->image if that is set. PIECES_FOUND: the ids of upload and image are
+ * make a new one, or have begun so, or else be p->image if that is set.
+ * PIECES_FOUND: the ids of upload and image are
  * set; PIECES_NOT_TAKEN: the service does not accept pieces; PIECES_NO_ANSWER: nobody can tell, and
  * the observer knows why. */
 enum pieces_found pieces_find(struct pieces *p, const json_t *image);
@@ -79,6 +82,8 @@ void pieces_free(struct pieces *p);
  * the HTTP status, or a negative code. */
 int pieces_ask(struct pieces *p, const char *method, const char *more, const json_t *body,
                json_t **out);
+/* The fingerprint for a new upload, once p->sums is made. Returns @out. */
+const char *pieces_fingerprint(const struct pieces *p, char out[PIECES_FINGERPRINT]);
 /* Continues the upload @id if it is of this file, and otherwise fails with p->foreign. */
 int pieces_join(struct pieces *p, const char *id);
 /* Sends everything that is missing once. 0: ask again. *moved_out: some pieces arrived. */

@@ -1,11 +1,16 @@
 /* Finds the unfinished upload of a file. The client keeps no notes. The service lists the project's
  * uploads, each with the fingerprint of the file for which it was begun. Nothing shows whether
  * another job still works on an upload, so one that was begun for other data is never continued,
- * even if the pieces that have arrived so far are the same. */
+ * even if the pieces that have arrived so far are the same.
+ *
+ * The first half of a fingerprint stands for the data, and the second half for the options with
+ * which the upload began. So it is recognized even if somebody has edited its image since. */
 #include <stdio.h>
 #include <string.h>
 
 #include "client/transfer/pieces.h"
+#include "tessera/base/digest.h"
+#include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -22,6 +27,33 @@ static json_t *wishes_of(const json_t *image)
     (void)json_object_update_missing(wishes, usual);
     (void)json_object_del(wishes, "owner"); /* the list has the uploads of only one */
     return wishes;
+}
+
+static void note_options(struct pieces *p, const json_t *image)
+{
+    uint8_t sum[DIGEST_MAX];
+    json_auto_t *wishes = wishes_of(image);
+    char_auto_t *text = tsr_need(json_dumps(wishes, JSON_COMPACT | JSON_SORT_KEYS));
+    struct digest *d = tsr_need(digest_new(DIGEST_SHA256));
+    digest_update(d, text, strlen(text));
+    digest_final(d, sum);
+    digest_free(d);
+    hex_encode(sum, PIECES_FINGERPRINT_HALF / 2, p->options);
+}
+
+const char *pieces_fingerprint(const struct pieces *p, char out[PIECES_FINGERPRINT])
+{
+    const char *rest =
+        p->options[0] != '\0' ? p->options : p->sums.digest + PIECES_FINGERPRINT_HALF;
+    (void)snprintf(out, PIECES_FINGERPRINT, "%.32s%.32s", p->sums.digest, rest);
+    return out;
+}
+
+static bool began_with_options(const struct pieces *p, const json_t *upload)
+{
+    const char *fingerprint = json_str_or(upload, "fingerprint", "");
+    return strlen(fingerprint) == PIECES_FINGERPRINT - 1 &&
+           strcmp(fingerprint + PIECES_FINGERPRINT_HALF, p->options) == 0;
 }
 
 enum likeness { UNRELATED, SAME_NAME, SAME_WISHES };
@@ -54,8 +86,9 @@ static bool upload_fits(struct pieces *p, const json_t *upload)
     int64_t chunk_bytes = json_int(upload, "digest_chunk_bytes", 0);
     char path[PIECES_PATH];
     json_t *answer = NULL;
-    if (fingerprint != NULL && (pieces_hash(p, PIECES_USUAL, chunk_bytes) != 0 ||
-                                strcmp(fingerprint, p->sums.digest) != 0)) {
+    if (fingerprint != NULL &&
+        (pieces_hash(p, PIECES_USUAL, chunk_bytes) != 0 ||
+         strncmp(fingerprint, p->sums.digest, PIECES_FINGERPRINT_HALF) != 0)) {
         return false;
     }
     (void)pieces_protocol_path(json_str_or(upload, "id", ""), "/pieces", path);
@@ -93,8 +126,8 @@ static bool find_among(struct pieces *p, const json_t *uploads, const json_t *im
         if (likeness == UNRELATED) {
             continue;
         }
-        if (likeness == SAME_WISHES && json_int(upload, "size", -1) == p->size &&
-            upload_fits(p, upload)) {
+        if ((likeness == SAME_WISHES || began_with_options(p, upload)) &&
+            json_int(upload, "size", -1) == p->size && upload_fits(p, upload)) {
             p->resumed = true;
             p->anonymous = json_str(upload, "fingerprint") == NULL;
             (void)str_copy(p->id, sizeof(p->id), id);
@@ -131,6 +164,9 @@ enum pieces_found pieces_find(struct pieces *p, const json_t *image)
     int status = pieces_list_uploads(p->conn, json_str(image, "owner"), &answer);
     const json_t *uploads = json_arr(answer, "uploads");
     enum pieces_found found = PIECES_NOT_TAKEN;
+    if (p->image[0] == '\0') {
+        note_options(p, image);
+    }
     if (status == 200 && uploads != NULL) {
         p->offered_chunk_bytes = json_int(answer, "digest_chunk_bytes", 0);
         found = find_among(p, uploads, image) ? PIECES_FOUND : PIECES_NONE;

@@ -37,6 +37,17 @@ def second_runs(site, results):
     site.has("the copy", run, path)
 
 
+def edited_meanwhile(site, results):
+    path = site.file()
+    before = set(site.unfinished())
+    site.upload("edited", path, killed_at=("POST", "/seal"))
+    [image] = set(site.unfinished()) - before
+    results.equal("somebody tags an unfinished image", site.raw("PUT", f"/v2/images/{image}/tags/seen", None, {})[0], 204)
+    run = site.upload("edited", path)
+    results.equal("the same command still continues its upload", (run.image, run.sent), (image, []))
+    site.has("the tagged image", run, path)
+
+
 def two_jobs(site, results):
     """The second job runs from start to end while the first one waits, before its first piece or before its seal."""
     for method, end in (("PUT", "/pieces"), ("POST", "/seal")):
@@ -112,6 +123,7 @@ def body(cluster, results):
     with tempfile.TemporaryDirectory() as folder:
         site = Site(cluster, results, folder)
         second_runs(site, results)
+        edited_meanwhile(site, results)
         two_jobs(site, results)
         replaced_piece(site, results)
         changing_files(site, results)

@@ -285,6 +285,16 @@ static void start(struct registration *g)
     keystone_register(r->o->keystone, &g->job);
 }
 
+/* Such a record can be undone even if Keystone has lost its region. */
+static int read_was_registered(struct registration *g, struct meta_view *view)
+{
+    json_auto_t *record = NULL;
+    const char *region = json_str_or(g->r->body, "region", g->r->o->region);
+    int rv = meta_dir_get(view, DIR_REGISTRATION, region, &record);
+    g->job.was_registered = rv == 0;
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
 /* {region?, public_url?, internal_url?, admin_url?}. Acts in Keystone as the caller, or as the
  * service user over the local socket, where there is no caller. */
 static void change_catalog(struct api_req *r, bool undo)
@@ -313,6 +323,9 @@ static void change_catalog(struct api_req *r, bool undo)
     }
     if (rv == 0 && undo) {
         rv = read_own_urls(g, view);
+    }
+    if (rv == 0 && undo) {
+        rv = read_was_registered(g, view);
     }
     meta_view_close(view);
     if (drill) {

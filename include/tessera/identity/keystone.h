@@ -107,6 +107,7 @@ struct keystone_job {
     const char *region;
     const char *urls[KEYSTONE_INTERFACES]; /* register: all three */
     bool undo;                             /* register: restore what it has changed */
+    bool was_registered;                   /* undo: the cluster has a record of that region */
     uint64_t epoch;                        /* move: of the admin endpoint */
     const json_t *hosts; /* move: API URLs of this cluster's hosts; undo: all that name it */
     json_t *others;      /* register: gets the URLs of further endpoints for images; may be NULL */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "identity/keystone/catalog.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/identity/keystone_registration.h"
 
@@ -122,6 +123,24 @@ static int undo_service(struct keystone_job *job, const json_t *service, struct 
     return rv;
 }
 
+/* In a mistyped region there is nothing to undo, although the clients still come here. Keystone's
+ * database may find a region in any case of letters, but its clients do not. */
+static int check_region(struct keystone_job *job)
+{
+    buf_auto_t path = {0};
+    json_auto_t *region = NULL;
+    (void)buf_append_str(&path, "/regions/");
+    (void)percent_encode(&path, job->region, false);
+    int rv = path.failed ? TSR_ENOMEM : catalog_ask(job, "GET", path.data, NULL, "region", &region);
+    if (rv == TSR_ENOENT || (rv == 0 && strcmp(json_str_or(region, "id", ""), job->region) != 0)) {
+        return err_set(&job->err, TSR_EINVAL,
+                       "Keystone has no region %.100s, so nothing was undone. The names of regions "
+                       "are case-sensitive, and `openstack region list` shows them.",
+                       job->region);
+    }
+    return rv;
+}
+
 int catalog_undo(struct keystone_job *job)
 {
     json_auto_t *image = NULL, *second = NULL;
@@ -132,7 +151,7 @@ int catalog_undo(struct keystone_job *job)
         return rv;
     }
     rv = catalog_second_service(job, &second);
-    if (rv != 0) {
+    if (rv != 0 || (!job->was_registered && (rv = check_region(job)) != 0)) {
         return rv;
     }
     if (image != NULL) {

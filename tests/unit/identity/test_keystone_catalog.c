@@ -490,6 +490,28 @@ static void the_registration_of_an_older_release_is_not_called_undone(void **sta
     check_int(json_array_size(ks.services), 1);
 }
 
+static void start_mistyped_undo(struct keystone *keystone, struct keystone_job *asked)
+{
+    asked->region = "region one";
+    start_undo(keystone, asked);
+}
+
+static void start_undo_of_lost_region(struct keystone *keystone, struct keystone_job *asked)
+{
+    asked->was_registered = true;
+    start_mistyped_undo(keystone, asked);
+}
+
+static void an_undo_in_a_mistyped_region_is_refused(void **state)
+{
+    (void)state;
+    check_ok(register_at("http://h1", 4));
+    check_code(run_job(start_mistyped_undo, "http://h1", 4, NULL), TSR_EINVAL);
+    check(strstr(job.err.msg, "no region region one") != NULL);
+    check_str(json_str(endpoint("admin"), "url"), "http://h1");
+    check_ok(run_job(start_undo_of_lost_region, "http://h1", 4, NULL));
+}
+
 static void an_undo_that_leaves_clients_here_fails(void **state)
 {
     (void)state;
@@ -813,6 +835,7 @@ TEST_MAIN(with(what_is_missing_is_made_and_nothing_twice), with(what_differs_is_
           with(a_virtual_address_takes_the_place_of_the_hosts_own),
           with(failures_are_tried_again_later_and_later),
           with(an_undo_that_leaves_clients_here_fails),
+          with(an_undo_in_a_mistyped_region_is_refused),
           with(each_difference_of_the_catalog_is_found),
           with(a_finding_outlasts_an_outage_but_not_its_registration),
           with(an_idle_leader_sends_an_outdated_password_once),

@@ -188,6 +188,22 @@ static int write_and_prune(struct creation *c, const char *target)
     return pruned ? CLI_OK : CLI_FAILED;
 }
 
+/* A directory that had backups is not created again. A file may be moved away after each run. */
+static bool refuse_vanished(const struct creation *c, const char *target, const char *subject)
+{
+    bool vanished = !user_file_is_standard(target) && access(target, F_OK) != 0 &&
+                    errno == ENOENT &&
+                    (c->in_folder ? dir_report_had_backup(c->cli, subject)
+                                  : dir_report_was_directory(c->cli, subject));
+    if (vanished) {
+        (void)fprintf(stderr,
+                      "tessera: the directory %s had backups, but is missing now. Perhaps its disk "
+                      "is not mounted. To begin anew there, create the directory with mkdir\n",
+                      target);
+    }
+    return vanished;
+}
+
 /* Such a backup is reported only if it has a schedule, so that it hides no failed one with data. */
 static int create_without_data(struct creation *c, const char *target, struct run_report *run)
 {
@@ -211,8 +227,9 @@ static int create_without_data(struct creation *c, const char *target, struct ru
     if (rv != CLI_OK) {
         return rv;
     }
+    bool vanished = refuse_vanished(c, target, run->subject);
     run_report_begin(&c->cli->conn, run);
-    rv = write_and_prune(c, target);
+    rv = vanished ? CLI_FAILED : write_and_prune(c, target);
     if (rv == CLI_OK && !c->file.to.direct) {
         run_report_count(run,
                          (struct unprotected){.reason = "no_data",
@@ -222,8 +239,12 @@ static int create_without_data(struct creation *c, const char *target, struct ru
         backup_prune_report(&c->prune, run);
     }
     if (run->every_ms > 0) {
-        const char *cause = rv != CLI_OK ? "the command's output has the cause" : NULL;
-        run_report_end(&c->cli->conn, run, c->file.stale ? "the backup may be stale" : cause, NULL);
+        const char *cause = vanished ? "the directory is missing; perhaps its disk is not mounted"
+                            : rv != CLI_OK ? "the command's output has the cause"
+                                           : NULL;
+        json_t *facts = c->in_folder || vanished ? json_pack("{s:i}", "directory", 1) : NULL;
+        run_report_end(&c->cli->conn, run, c->file.stale ? "the backup may be stale" : cause,
+                       facts);
     }
     return rv;
 }

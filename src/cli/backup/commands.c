@@ -19,7 +19,7 @@ const struct cli_command cli_backup_commands[] = {
                    "data, of which each run reads only what the directory lacks. In a directory, "
                    "the file is named after the current time. A missing directory "
                    "is created by --init, or without --data if its name ends with a slash or "
-                   "--keep is given; its parent must exist.",
+                   "--keep is given, unless it had scheduled backups; its parent must exist.",
         .options = CLI_OPTIONS(
             CLI_FLAG("--data", "Include the image data; this needs a directory"),
             CLI_FLAG("--init", "Prepare a new or empty directory for --data"),

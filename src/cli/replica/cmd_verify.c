@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
@@ -11,6 +12,7 @@
 #include "cli/replica/commands.h"
 #include "cli/replica/verify_job.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -26,14 +28,16 @@ enum { SMALL_BYTES = 4 << 20, GROUP_MAX = 128 };
 struct verify {
     struct verify_job job;
     bool unknown;      /* a host could not tell, for example because it is down */
-    const char *after; /* skip images up to this one; NULL: no more to skip */
+    const char *after; /* skip the ids up to this one; NULL: none */
     char last[64];     /* the last image that was verified */
+    bool ended_early;
     unsigned images, replicas;
     json_t *group; /* images that will be read together */
     /* [{image, host, damaged, healed | unknown}]: replicas that were not as recorded */
     json_t *found;
     json_t *missing;     /* ids of images of which no host has the data */
     json_t *unavailable; /* {id: cause} of images whose data may be where no host can read it */
+    json_t *unchecked;   /* ids of other images of which no replica could be read */
     json_t *whole;       /* its keys are the ids of images of which a whole replica was seen */
     size_t without_data; /* those in `missing` that have never had any */
 };
@@ -46,19 +50,6 @@ static bool is_deleted(struct cli *cli, const char *id)
     char path[600];
     (void)snprintf(path, sizeof(path), "/v1/images/%.255s/replicas", id);
     return connection_try(&cli->conn, "GET", path, NULL, NULL) == 404;
-}
-
-/* Comes before all others, for the time left. */
-static int add_size(struct cli *cli, const json_t *image, void *arg)
-{
-    struct verify *v = arg;
-    (void)cli;
-    if (v->after == NULL) {
-        v->job.all_bytes += (double)json_int(image, "size", 0);
-    } else if (strcmp(v->after, json_str_or(image, "id", "")) == 0) {
-        v->after = NULL;
-    }
-    return CLI_OK;
 }
 
 /* A mark of damage comes from a host's report, which outlasts a repair by a moment. And a host
@@ -88,7 +79,11 @@ static bool judge_doubtful(struct verify *v, const char *id, const struct verify
 {
     const json_t *about = result->about;
     const char *cause = json_str(about, "unavailable");
-    if (cause == NULL && json_array_size(result->replicas) > 0) {
+    bool listed = json_array_size(result->replicas) > 0, any_read = false;
+    for (size_t i = 0; i < json_array_size(result->replicas); i++) {
+        any_read = any_read || json_str(json_array_get(result->replicas, i), "unknown") == NULL;
+    }
+    if (cause == NULL && any_read) {
         return true; /* its replicas are in `found` */
     }
     bool whole = find_whole(v, id, about);
@@ -100,6 +95,8 @@ static bool judge_doubtful(struct verify *v, const char *id, const struct verify
         json_set_bool(v->whole, id, true);
     } else if (cause != NULL) {
         json_set_str(v->unavailable, id, cause);
+    } else if (listed) {
+        (void)json_array_append_new(v->unchecked, json_string(id));
     } else {
         (void)json_array_append_new(v->missing, json_string(id));
         v->without_data += json_str(about, "manifest") == NULL;
@@ -175,13 +172,8 @@ static int verify_group(struct cli *cli, struct verify *v)
 }
 
 /* A small image waits for others, so verify_group must follow the last one. */
-static int verify_image(struct cli *cli, const json_t *image, void *arg)
+static int verify_image(struct cli *cli, const json_t *image, struct verify *v)
 {
-    struct verify *v = arg;
-    if (v->after != NULL) {
-        v->after = strcmp(v->after, json_str_or(image, "id", "")) == 0 ? NULL : v->after;
-        return CLI_OK;
-    }
     bool is_large = json_int(image, "size", 0) > SMALL_BYTES;
     int rv = is_large ? verify_group(cli, v) : CLI_OK;
     if (rv != CLI_OK) {
@@ -341,10 +333,14 @@ static void tell(const struct verify *v, unsigned left)
         (void)printf("%s %s unavailable, ", str_count(one_text, (int64_t)unavailable, "image"),
                      unavailable == 1 ? "is" : "are");
     }
+    size_t unchecked = json_array_size(v->unchecked);
+    if (unchecked > 0) {
+        (void)printf("%s could not be checked, ", str_count(one_text, (int64_t)unchecked, "image"));
+    }
     if (left == 0 && json_array_size(v->missing) == 0) {
-        (void)puts(unavailable > 0 ? "and no damage was found"
-                   : unknown == 0  ? "all are intact"
-                                   : "these are intact");
+        (void)puts(unavailable + unchecked > 0                           ? "and no damage was found"
+                   : unknown == 0 && v->after == NULL && !v->ended_early ? "all are intact"
+                                                                         : "these are intact");
     } else {
         size_t missing = json_array_size(v->missing);
         (void)printf("%s %s missing, %s %s damaged\n",
@@ -387,34 +383,81 @@ static void tell_lost(const struct verify *v)
                   str_count(images, (int64_t)lost, "image"), lost == 1 ? "has" : "have");
 }
 
-static int each_image(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image, void *arg),
-                      struct verify *v)
+static int verify_list(struct cli *cli, struct verify *v, const json_t *images)
 {
-    int rv = cli_each_image(cli, fn, v);
-    return rv != CLI_OK ? rv : deleted_each(cli, fn, v);
+    int rv = CLI_OK;
+    for (size_t i = 0; i < json_array_size(images); i++) {
+        v->job.all_bytes += (double)json_int(json_array_get(images, i), "size", 0);
+    }
+    for (size_t i = 0; i < json_array_size(images) && rv == CLI_OK; i++) {
+        rv = verify_image(cli, json_array_get(images, i), v);
+    }
+    return rv == CLI_OK ? verify_group(cli, v) : rv;
+}
+
+static int note_size(struct cli *cli, const json_t *image, void *sizes)
+{
+    (void)cli;
+    if (json_set_int(sizes, json_str_or(image, "id", ""), json_int(image, "size", 0)) != 0) {
+        tsr_out_of_memory();
+    }
+    return CLI_OK;
+}
+
+static int higher_id_first(const void *a, const void *b)
+{
+    return strcasecmp(*(const char *const *)b, *(const char *const *)a);
+}
+
+/* Appends {id, size} of the images behind @after in the falling order of ids, which no change of an
+ * image alters, and in which new images come first. The lists are read twice, as an image may move
+ * to one that was just read. */
+static int list_by_id(struct cli *cli, const char *after, json_t *images)
+{
+    json_auto_t *sizes = tsr_need(json_object());
+    for (int pass = 0; pass < 2; pass++) {
+        int rv = cli_each_image(cli, note_size, sizes);
+        if (rv != CLI_OK || (rv = deleted_each(cli, note_size, sizes)) != CLI_OK) {
+            return rv;
+        }
+    }
+    const char **ids = tsr_need(calloc(json_object_size(sizes) + 1, sizeof(*ids)));
+    size_t count = 0;
+    for (void *at = json_object_iter(sizes); at != NULL; at = json_object_iter_next(sizes, at)) {
+        if (after == NULL || strcasecmp(json_object_iter_key(at), after) < 0) {
+            ids[count++] = json_object_iter_key(at);
+        }
+    }
+    qsort((void *)ids, count, sizeof(*ids), higher_id_first);
+    for (size_t i = 0; i < count; i++) {
+        json_t *image =
+            json_pack("{s:s,s:O}", "id", ids[i], "size", json_object_get(sizes, ids[i]));
+        if (json_array_append_new(images, image) != 0) {
+            tsr_out_of_memory();
+        }
+    }
+    free((void *)ids);
+    return CLI_OK;
 }
 
 /* Verifies all images, or those behind one. It can take days, so it can be continued. */
 static int verify_all(struct cli *cli, struct verify *v)
 {
-    const char *after = v->after;
-    int rv = each_image(cli, add_size, v);
-    v->after = after;
-    interrupt_catch();
-    if (rv == CLI_OK) {
-        rv = each_image(cli, verify_image, v);
-    }
-    if (rv == CLI_OK) {
-        rv = verify_group(cli, v);
-    }
-    if (rv == CLI_OK && v->after != NULL) {
-        (void)fprintf(stderr, "tessera: there is no image %s to continue after\n", after);
+    json_auto_t *images = tsr_need(json_array());
+    if (v->after != NULL && !uuid_valid(v->after)) {
+        (void)fprintf(stderr, "tessera: --after takes the whole ID of an image, but %s is none\n",
+                      v->after);
         return CLI_REFUSED;
     }
-    if (rv != CLI_OK && (v->last[0] != '\0' || after != NULL)) {
+    int rv = list_by_id(cli, v->after, images);
+    interrupt_catch();
+    if (rv == CLI_OK) {
+        rv = verify_list(cli, v, images);
+    }
+    if (rv != CLI_OK && (v->last[0] != '\0' || v->after != NULL)) {
         verify_job_clear_line();
         (void)fprintf(stderr, "tessera: to continue: tessera image verify --all%s --after %s\n",
-                      v->job.quick ? " --quick" : "", v->last[0] != '\0' ? v->last : after);
+                      v->job.quick ? " --quick" : "", v->last[0] != '\0' ? v->last : v->after);
     }
     return rv;
 }
@@ -422,28 +465,18 @@ static int verify_all(struct cli *cli, struct verify *v)
 static int verify_some(struct cli *cli, struct verify *v)
 {
     json_auto_t *images = json_array();
-    json_t *image;
-    size_t i;
     int rv = CLI_OK;
     for (int n = 0; n < cli->argc && rv == CLI_OK; n++) {
         char path[64], id[CLI_IMAGE_ID];
-        image = NULL;
+        json_t *image = NULL;
         rv = cli_find_image(cli, cli->argv[n], id);
         if (rv == CLI_OK) {
             (void)snprintf(path, sizeof(path), "/v2/images/%s", id);
             rv = cli_call(cli, "GET", path, NULL, &image);
         }
         (void)json_array_append_new(images, image);
-        (void)add_size(cli, image, v);
     }
-    json_array_foreach(images, i, image)
-    {
-        if (rv != CLI_OK) {
-            return rv;
-        }
-        rv = verify_image(cli, image, v);
-    }
-    return rv == CLI_OK ? verify_group(cli, v) : rv;
+    return rv == CLI_OK ? verify_list(cli, v, images) : rv;
 }
 
 int cmd_image_verify(struct cli *cli)
@@ -460,14 +493,15 @@ int cmd_image_verify(struct cli *cli)
     }
     v.found = json_array();
     v.missing = json_array();
+    v.unchecked = json_array();
     v.whole = json_object();
     v.unavailable = json_object();
     v.group = json_array();
     verify_job_begin(&v.job, cli, all, quick);
     rv = all ? verify_all(cli, &v) : verify_some(cli, &v);
-    bool canceled = verify_job_is_canceled(&v.job),
-         some = canceled && v.images > 0; /* tell what was found */
-    if (canceled) {
+    v.ended_early = verify_job_is_canceled(&v.job);
+    bool some = v.ended_early && v.images > 0; /* tell what was found */
+    if (v.ended_early) {
         (void)fputs("tessera: the verification ended early, as it was canceled\n", stderr);
     }
     if (rv == CLI_OK || some) {
@@ -477,9 +511,10 @@ int cmd_image_verify(struct cli *cli)
                      json_object_size(v.unavailable) == 0;
         rv = whole && !some ? CLI_OK : CLI_FAILED;
         if (cli->json) {
-            json_auto_t *out = json_pack("{s:I,s:I,s:O,s:O,s:O}", "images", (json_int_t)v.images,
-                                         "replicas", (json_int_t)v.replicas, "damaged", v.found,
-                                         "missing", v.missing, "unavailable", v.unavailable);
+            json_auto_t *out =
+                json_pack("{s:I,s:I,s:O,s:O,s:O,s:O}", "images", (json_int_t)v.images, "replicas",
+                          (json_int_t)v.replicas, "damaged", v.found, "missing", v.missing,
+                          "unavailable", v.unavailable, "unchecked", v.unchecked);
             print_json(out);
         } else {
             tell(&v, left);
@@ -489,6 +524,7 @@ int cmd_image_verify(struct cli *cli)
     verify_job_end(&v.job);
     json_decref(v.found);
     json_decref(v.missing);
+    json_decref(v.unchecked);
     json_decref(v.whole);
     json_decref(v.unavailable);
     json_decref(v.group);

@@ -174,7 +174,7 @@ def body(cluster, results):
     one_connection(cluster, results, images[0], contents[0])
     several_at_once(cluster, results, listed, images[3])
     limited(cluster, results, [image for image in listed if image != images[3]])
-    interrupted(cluster, results, listed)
+    interrupted(cluster, results, sorted(listed, reverse=True))
     damaged(cluster, results, [image for image in listed if image != images[3]])
     changes_apart(cluster, results, images[0])
     lost_replies(cluster, results, images[0])

@@ -137,7 +137,8 @@ static int set_password(struct change *c, json_t *record)
     (void)snprintf(path, sizeof(path), "/identity/v3/users/%s", id);
     int rv = change_call(c, "PATCH", path, body, NULL);
     if (rv == CLI_OK && c->cli->json) {
-        json_auto_t *answer = json_pack("{s:s,s:s}", "user_id", id, "password", r->password);
+        json_auto_t *answer =
+            json_pack("{s:s,s:s*}", "user_id", id, "password", r->generated ? r->password : NULL);
         print_json(answer);
     } else if (rv == CLI_OK && r->generated) {
         (void)printf("password of user %s: %s\n", r->user, r->password);

@@ -75,12 +75,11 @@ const struct cli_command cli_cluster_commands[] = {
     },
     {
         .name = "config set",
-        .operands = "NAME [VALUE]",
+        .operands = "NAME VALUE",
         .group = CLI_GROUP_CLUSTER,
-        .help = "Change or clear a cluster-wide setting",
-        .details =
-            "`config unset` clears a setting. For `replicas`, and for those that no settings "
-            "file can have, so does a missing value.",
+        .help = "Change a cluster-wide setting",
+        .details = "At a terminal, it asks before it lowers `replicas`.",
+        .options = CLI_OPTIONS(CLI_FLAG("--yes", "Do not ask for confirmation")),
         .examples = CLI_EXAMPLES("tessera config set replicas 2"),
         .run = cmd_config_set,
     },
@@ -89,6 +88,7 @@ const struct cli_command cli_cluster_commands[] = {
         .operands = "NAME",
         .group = CLI_GROUP_CLUSTER,
         .help = "Let the hosts' files decide a setting again",
+        .options = CLI_OPTIONS(CLI_FLAG("--yes", "Do not ask for confirmation")),
         .examples = CLI_EXAMPLES("tessera config unset public_scope"),
         .run = cmd_config_unset,
     },

@@ -7,9 +7,12 @@
 #include "cli/host/commands.h"
 #include "cli/host/hosts.h"
 #include "cli/replica/commands.h"
+#include "cli/replica/replica_loss.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 
 void cmd_host_print_table(const json_t *hosts)
 {
@@ -133,6 +136,31 @@ static int find_host(const json_t *status, const char *word, json_t **host_out)
     return CLI_OK;
 }
 
+static void print_images(FILE *out, json_t *images, const char *one_text, const char *many_text)
+{
+    char count[COUNT_TEXT];
+    const char *id;
+    json_t *name;
+    size_t size = json_object_size(images);
+    if (size > 0) {
+        (void)fprintf(out, "%s %s:\n", str_count(count, (int64_t)size, "image"),
+                      size == 1 ? one_text : many_text);
+    }
+    json_object_foreach(images, id, name)
+    {
+        char_auto_t *safe = print_safe(json_string_value(name));
+        (void)fprintf(out, "  %s  %s\n", id, safe);
+    }
+}
+
+static void print_loss(FILE *out, json_t *lost, json_t *stranded)
+{
+    print_images(out, lost, "has no intact replica on another host, and is lost with this one",
+                 "have no intact replica on another host, and are lost with this one");
+    print_images(out, stranded, "has its other replicas only on hosts that are down",
+                 "have their other replicas only on hosts that are down");
+}
+
 /* A host that the status does not show is left to the leader, which knows why. */
 static int select_host(struct change *c)
 {
@@ -151,18 +179,24 @@ static int select_host(struct change *c)
         }
         warn_of_choice(status);
     }
-    json_t *facts = json_pack("[O?,b]", json_object_get(host, "id"),
-                              strcmp(json_str_or(host, "state", ""), "up") == 0);
-    change_add(c, name, NULL, tsr_need(facts), "host %s", name);
+    json_auto_t *lost = tsr_need(json_object()), *stranded = tsr_need(json_object());
+    if (r->lose && (rv = replica_loss_of_host(c->cli, name, lost, stranded)) != CLI_OK) {
+        return rv;
+    }
+    if (c->shown == NULL) {
+        print_loss(change_preview(c->cli), lost, stranded);
+    }
+    json_t *facts = json_pack("[O?,b,O]", json_object_get(host, "id"),
+                              strcmp(json_str_or(host, "state", ""), "up") == 0, lost);
+    change_add(c, name, lost, tsr_need(facts), "host %s", name);
     change_question(c, CHANGE_ASKS_PERSON, "This removes host %s from the cluster permanently.%s",
                     name, r->lose ? " Images and orphans that only this host has are lost." : "");
     return CLI_OK;
 }
 
-static int remove_host(struct change *c, json_t *record)
+static int remove_host(struct change *c, json_t *lost)
 {
     const struct removal *r = c->arg;
-    (void)record;
     char_auto_t *path =
         host_path(c->cli->argv[0], r->force && r->lose ? "?force=true&lose_images=true"
                                    : r->force          ? "?force=true"
@@ -171,6 +205,10 @@ static int remove_host(struct change *c, json_t *record)
     int rv = change_call(c, "DELETE", path, NULL, NULL);
     if (rv == CLI_OK) {
         change_tell(c->cli, &c->subject);
+    }
+    if (rv == CLI_OK && r->lose && c->cli->json) {
+        json_auto_t *answer = tsr_need(json_pack("{s:O}", "lost_images", lost));
+        print_json(answer);
     }
     return rv;
 }

@@ -5,6 +5,7 @@
 
 #include "cli/image/image_change.h"
 #include "cli/replica/commands.h"
+#include "cli/replica/replica_loss.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -115,6 +116,33 @@ static void warn_single(struct cli *cli, const char *id)
     }
 }
 
+static int select_operand(struct change *c)
+{
+    json_auto_t *image = NULL;
+    int rv = lookup_record(c->cli, LOOKUP_TO_CHANGE, c->cli->argv[0], &image);
+    if (rv == CLI_OK) {
+        image_change_add(c, image);
+    }
+    return rv;
+}
+
+static int select_image(struct change *c)
+{
+    const json_t *wanted = json_object_get(c->arg, "replicas");
+    int64_t number = json_integer_value(wanted);
+    buf_auto_t loss = {0};
+    int rv = c->shown != NULL ? image_change_select(c, LOOKUP_TO_CHANGE) : select_operand(c);
+    json_auto_t *records = change_records(c);
+    if (rv == CLI_OK && c->shown == NULL && change_has_person(c)) {
+        rv = replica_loss_of_image(c->cli, json_object_iter_key(json_object_iter(records)),
+                                   json_is_integer(wanted) ? &number : NULL, &loss);
+    }
+    if (loss.size > 0) {
+        change_question(c, CHANGE_ASKS_PERSON, "%s", loss.data);
+    }
+    return rv;
+}
+
 static int set_replicas(struct change *c, json_t *image)
 {
     const json_t *body = c->arg;
@@ -130,6 +158,9 @@ static int set_replicas(struct change *c, json_t *image)
 
 int cmd_image_set_replicas(struct cli *cli)
 {
+    static const struct change_verb verb = {
+        .done = "changed", .select = select_image, .act = set_replicas};
+    bool yes = cli_flag(cli, "--yes");
     int64_t number = 0;
     if (cli->argc != 2) {
         return CLI_USAGE;
@@ -145,7 +176,8 @@ int cmd_image_set_replicas(struct cli *cli)
     }
     json_auto_t *body =
         json_pack("{s:o}", "replicas", reset ? json_null() : json_integer((json_int_t)number));
-    return image_change_one(cli, "changed", set_replicas, body);
+    change_auto_t c = {.cli = cli, .verb = &verb, .arg = body, .yes = yes};
+    return change_run(&c);
 }
 
 /* --- replica list --------------------------------------------------------------------------- */

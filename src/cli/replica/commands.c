@@ -25,7 +25,9 @@ const struct cli_command cli_replica_commands[] = {
         .operands = "ID|NAME N|default",
         .group = CLI_GROUP_STORAGE,
         .help = "Set the number of replicas of one image",
-        .details = "With the word default, the cluster's setting applies again.",
+        .details = "With the word default, the cluster's setting applies again. At a terminal, it "
+                   "asks before replicas are deleted.",
+        .options = CLI_OPTIONS(CLI_FLAG("--yes", "Do not ask for confirmation")),
         .examples = CLI_EXAMPLES("tessera image set-replicas debian-13 2",
                                  "tessera image set-replicas debian-13 default"),
         .run = cmd_image_set_replicas,
@@ -40,7 +42,8 @@ const struct cli_command cli_replica_commands[] = {
         .options = CLI_OPTIONS(
             CLI_FLAG("--all", "Verify all images, including those that can be undeleted"),
             CLI_FLAG("--quick", "Check only that the data is present, without hashing it"),
-            CLI_VALUE("--after", "ID", "Resume an interrupted --all after this image")),
+            CLI_VALUE("--after", "ID",
+                      "Resume an interrupted --all, which begins with the highest ID")),
         .examples =
             CLI_EXAMPLES("tessera image verify debian-13", "tessera image verify --all --quick"),
         .run = cmd_image_verify,

@@ -63,7 +63,7 @@ VERBS = {
     "volume sync": Verb(), "volume grow": Verb("1 20G"), "volume retire": Verb("1", asks_in="volumes_faults"), "volume adopt": Verb("1"),
     "ceph sync": Verb(), "ceph check": Verb(), "cache warm": Verb("ours", "--all"), "cache cancel": Verb("1"), "cache remove": Verb("hv1"),
     "cluster init": Verb(), "cluster token create": Verb(), "cluster join": Verb("token"), "cluster takeover": Verb(asks_in="two_hosts"),
-    "config set": Verb("delete_delay"), "config unset": Verb("delete_delay"), "config adopt": Verb(), "config confirm": Verb(),
+    "config set": Verb("delete_delay 0"), "config unset": Verb("delete_delay"), "config adopt": Verb(), "config confirm": Verb(),
     "cert install": Verb("chain key", asks_in="cert_install"), "cert renew": Verb("host2"), "cert rotate-ca": Verb(about="new authority"),
     "admin-endpoint move": Verb("host2"), "leader transfer": Verb("host2"),
     "backup create": Verb("backups"), "backup schedule": Verb("backups", asks_in="backup_schedule"), "backup verify": Verb("backups"), "backup offsite": Verb("backups true"),

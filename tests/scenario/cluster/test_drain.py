@@ -84,7 +84,7 @@ def drains(cluster, results, images):
     results.equal("it goes on", tessera(cluster, "host4", "job", "resume", job)[0], 0)
     drain.join()
     results.check("a drain ends although the leader was killed", answer[0] == 0 and "may be switched off" in answer[1], str(answer))
-    results.equal("the limit is lifted", tessera(cluster, "host1", "config", "set", "repair_mib_per_second")[0], 0)
+    results.equal("the limit is lifted", tessera(cluster, "host1", "config", "unset", "repair_mib_per_second")[0], 0)
     results.equal("no image needs the host any more", [i for i in images if len(holders(cluster, "host1", i) - {"host4"}) < 3], [])
     cluster.kill("host4")
     results.check("with the host off, every image is whole", whole(cluster, "host1", images))

@@ -62,7 +62,7 @@ def restart(cluster, results, folders, case):
         image = client.create("old", visibility="public").json()["id"]
         results.equal("an image is stored", client.upload(image, BODY).status, 204)
         link = client.call("POST", f"/v1/images/{image}/links", {}).json()
-        disk_steps.must(cluster, "host1", "config", "set", "survivor_serves")
+        disk_steps.must(cluster, "host1", "config", "unset", "survivor_serves")
         tokens = {name: cluster.authenticate("host1", "demo" if name == "demo" else "admin")[0] for name in ("admin", "revoked", "demo")}
         results.check("a healthy pair advises survivor_serves", lib.wait_until(lambda: advises_survivor(cluster, "host2"), 30))
         for disk in full:

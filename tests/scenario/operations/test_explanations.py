@@ -21,7 +21,6 @@ def names(site, results):
     results.equal("the command in the refusal sets it", one.must("config", "get", "delete_delay"), "604800")
     remedy.follow(site, results, "Only the cluster stores it", remedy.run("tesserad", "--sample-config").stdout, one.name)
     results.equal("the commands in the sample set the defaults", one.must("config", "get", "delete_delay"), "0")
-    results.check("a forgotten value gets a warning", "delete_delay was cleared" in one.must("config", "set", "delete_delay"))
 
     narrow = remedy.tessera("config", "list", socket=one.socket, env={"COLUMNS": "60"}).stdout.splitlines()[1:]
     results.equal("a narrow terminal cuts no name", [line.split()[0] for line in narrow],

@@ -498,7 +498,7 @@ def jobs(site, results):
             one.must("job", "pause", job("drain"))
             lib.wait_for(lambda: "It is paused" in output.read_text(encoding="utf-8"), 30)
             remedy.follow(site, results, "It is paused.", output.read_text(encoding="utf-8"), "host1", ID=job("drain"))
-            one.must("config", "set", "repair_mib_per_second")
+            one.must("config", "unset", "repair_mib_per_second")
             results.equal("the drain ends", drain.wait(120), 0)
         finally:
             drain.kill()
@@ -527,7 +527,7 @@ def interrupted_verify(site, results):
     one, _, three = hosts = site.cluster(3)
     images = [one.upload(seed) for seed in range(3)]
     machines.await_voters(*hosts)
-    first = one.call("GET", "/v2/images").json()["images"][0]["id"]
+    first = max(image for image, _ in images)
     lib.pause(three.process.pid)
     with subprocess.Popen([os.path.join(lib.BIN, "tessera"), "--socket", one.socket, "image", "verify", "--all", "--after", first],
                           stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as verify:

@@ -187,7 +187,7 @@ def without_evidence(cluster, results):
     results.equal("after more than 15 seconds it accepts none", user.login(survivor).status, 503)
     cluster.start(dead)
     in_step(cluster)
-    results.equal("the setting is cleared, as in an upgraded cluster", remedy.on(cluster, survivor, "config", "set", "survivor_serves").returncode, 0)
+    results.equal("the setting is cleared, as in an upgraded cluster", remedy.on(cluster, survivor, "config", "unset", "survivor_serves").returncode, 0)
     line = lib.wait_until(lambda: next((line for line in remedy.on(cluster, survivor, "doctor", "--json", "--config", cluster.host(survivor)["config_file"])
                                         .stdout.splitlines() if "survivor_serves" in line), None), 30, 0.5)
     remedy.follow(cluster, results, "the other one soon refuses logins", line or "", survivor)

@@ -108,6 +108,11 @@ def setting(me, client):
     me.click("Set for all hosts", "dialog footer")
     me.sees("Somebody else has changed this setting", 60)
     me.results.equal("an untouched setting is not written back", client.call("GET", "/v1/deleted-images").json()["delete_delay"], 7 * 86400)
+    me.page.js("document.querySelector('dialog input[name=value]').value = '3'")
+    me.click("Set for all hosts", "dialog footer")
+    me.sees("write 3d for days", 60)
+    delay = client.call("GET", "/v1/deleted-images").json()["delete_delay"]
+    me.results.equal("a delay without its unit is refused", delay, 7 * 86400)
 
 
 def run(cluster, results):

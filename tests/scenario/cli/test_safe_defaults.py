@@ -107,6 +107,10 @@ def fewer_replicas(site, results):
 
 def lost_host(site, results):
     one, _, three = site.cluster(3, replicas=1, write_replicas=1)
+    one.must("config", "set", "replicas", "3")
+    code, said = answered(site, b"no\n", "config", "unset", "replicas")
+    results.check("a lower number in the files needs a yes", code == 3 and "from 3 to 1" in said, said)
+    one.must("config", "unset", "replicas")
     for seed in range(6):
         three.upload(seed)
     one.settle()

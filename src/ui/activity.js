@@ -1,6 +1,7 @@
 // The page Activity: jobs and events. Members see the imports and the events of their project.
 import { call, frozen } from './api.js';
-import { ask, attempt } from './dialog.js';
+import { smallButton } from './button.js';
+import { ask } from './dialog.js';
 import { allEvents, forgetEvents, readAllEvents } from './events.js';
 import { isReader } from './session.js';
 import { bones, html, nothing, problem, update } from './ui.js';
@@ -48,9 +49,9 @@ const cancel = (job) => ask({ title: `Cancel the ${nameOf(job)}?`, text: html`<p
 
 function buttons(job) {
   const paused = job.state === 'paused';
-  const button = (word, run) => html`<button class="btn sm" aria-label=${`${word} ${nameOf(job)}`} @click=${run}>${word}</button>`;
-  return html`${PAUSABLE.includes(job.kind) ? button(paused ? 'Resume' : 'Pause', () => attempt(() => change('PATCH', job, { paused: !paused }))) : nothing}
-    ${AFTER_CANCEL[job.kind] ? button('Cancel', () => cancel(job)) : nothing}`;
+  const named = (word, run) => smallButton(word, run, `${word} ${nameOf(job)}`);
+  return html`${PAUSABLE.includes(job.kind) ? named(paused ? 'Resume' : 'Pause', () => change('PATCH', job, { paused: !paused })) : nothing}
+    ${AFTER_CANCEL[job.kind] ? named('Cancel', () => cancel(job)) : nothing}`;
 }
 
 function progress(job) {
@@ -79,7 +80,7 @@ function jobs() {
       <thead><tr><th>Job</th><th>State</th><th>Progress</th><th>Started</th><td></td></tr></thead>
       <tbody>${shown?.map(row) ?? bones(2, ['w3', 'w2', 'w3', 'w2', 'w1'])}</tbody>
     </table></div>
-    ${shown?.length < now.jobs?.length ? html`<div class="foot"><button class="btn sm" @click=${() => ((now.all = true), update())}>Show all ${now.jobs.length} jobs</button></div>` : nothing}`;
+    ${shown?.length < now.jobs?.length ? html`<div class="foot">${smallButton(`Show all ${now.jobs.length} jobs`, () => ((now.all = true), update()))}</div>` : nothing}`;
 }
 
 export const view = () => html`<div class="hd"><h1>Activity</h1></div><section class="sec"><h2>Jobs</h2>${problem(now.error, readJobs)}${jobs()}</section>${allEvents()}`;

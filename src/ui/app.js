@@ -1,7 +1,8 @@
 // The frame of the page: its head, and which screen is shown. A screen is a module with view(rest), and start() and
 // stop() for its refreshing.
 import { cutOff, findHosts, lost, stale } from './api.js';
-import { attempt, closeDialogs } from './dialog.js';
+import { button, smallButton } from './button.js';
+import { closeDialogs } from './dialog.js';
 import { directory, myProjects, readDirectory } from './directory.js';
 import { key, start, stop, view } from './images.js';
 import { arrived } from './list.js';
@@ -10,7 +11,7 @@ import { askAgain, loginCard, logoutNotice } from './loginform.js';
 import { followAddress, linkTo, onPlace, place, replacePlace } from './place.js';
 import { ended, isAdmin, onChange, onForget, session } from './session.js';
 import { health, refreshHealth, trouble } from './status.js';
-import { html, mount, note, nothing, notifications, problem, smallButton, update } from './ui.js';
+import { html, mount, note, nothing, notifications, problem, update } from './ui.js';
 import { jobs, reloadPage, reviewJobs } from './upload.js';
 import { cap, count, span } from './words.js';
 import { every, optional, pause } from './work.js';
@@ -98,7 +99,7 @@ function closeMenu(box) {
 }
 
 const menuEntry = (text, run) =>
-  html`<button @click=${(event) => (closeMenu(event.target.closest('details')), attempt(run))}>${text}</button>`;
+  button(text, (event) => (closeMenu(event.target.closest('details')), run()), { look: '' });
 
 function userMenu() {
   const { project, user } = session;
@@ -116,7 +117,7 @@ function userMenu() {
       <hr />
       ${directory.embedded ? menuEntry('Change password…', password) : nothing}
       ${directory.embedded === null ? nothing : menuEntry('Application credentials…', credentials)}
-      <button @click=${logOut}>Log out</button>
+      ${button('Log out', logOut, { look: '' })}
     </div>
   </details>`;
 }

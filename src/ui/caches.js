@@ -1,5 +1,6 @@
 // The caches on hypervisors. There can be thousands, so those in trouble come first, and the table begins short.
 import { call } from './api.js';
+import { smallButton } from './button.js';
 import { isAdmin } from './session.js';
 import { html, nothing, problem, update } from './ui.js';
 import { bytes, cap, count, of, span } from './words.js';
@@ -38,5 +39,5 @@ export const cacheTable = () =>
         <thead><tr><th>Cache</th><th>State</th><th>Zone</th><th>Holds</th><th>Seen</th><th>Version</th></tr></thead>
         <tbody>${now.caches.slice(0, now.rows).map(row)}</tbody>
       </table></div>
-      ${now.caches.length > now.rows ? html`<button class="btn sm" @click=${() => ((now.rows = Infinity), update())}>Show all ${count(now.caches.length, 'cache')}</button>` : nothing}</section>`
+      ${now.caches.length > now.rows ? smallButton(`Show all ${count(now.caches.length, 'cache')}`, () => ((now.rows = Infinity), update())) : nothing}</section>`
     : nothing;

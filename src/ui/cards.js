@@ -1,4 +1,5 @@
 // What to do: a card for each warning, with what helps as a button, or as a command to copy.
+import { smallButton } from './button.js';
 import { rebalance } from './care.js';
 import { joinToken, removeHost, runsSeparately, takeOver, witnessToken } from './hosts.js';
 import { takesChanges } from './status.js';
@@ -93,7 +94,7 @@ export function card(w, s, alike = []) {
     ${alike.length ? html`<ul class="preview" tabindex="0" aria-label="More of the same">${alike.map((other) => html`<li>${cap(other.text)}.</li>`)}</ul>` : nothing}
     <div class="do">
       ${line ? html`<code class="cmd">${line}</code>${copyButton(line, 'command')}` : nothing}
-      ${word ? html`${line ? html`<span class="sp"></span>` : nothing}<button class="btn sm" @click=${run}>${word}</button>` : nothing}
+      ${word ? html`${line ? html`<span class="sp"></span>` : nothing}${smallButton(word, run)}` : nothing}
     </div>
   </article>`;
 }

@@ -1,5 +1,6 @@
 // The certificates of the cluster's authority and of its hosts, and when they expire.
 import { call } from './api.js';
+import { smallButton } from './button.js';
 import { ask } from './dialog.js';
 import { takesChanges } from './status.js';
 import { bones, command, html, nothing, problem, say, update } from './ui.js';
@@ -40,7 +41,7 @@ const row = (name, use, c, renewable) => html`<tr>
   <td data-label="Expires">${expiry(c)}</td>
   <td class="text" data-label="Issued by">${{ current: 'The cluster’s authority', old: 'The old authority', next: 'The next authority' }[c.authority] ?? c.issuer ?? '–'}</td>
   <td data-label="Fingerprint"><span class="mono" title=${c.fingerprint ?? ''}>${c.fingerprint?.slice(0, 12) ?? '–'}</span></td>
-  <td class="act">${renewable && takesChanges() ? html`<button class="btn sm" aria-label=${`Renew the certificate of ${name}`} @click=${() => renew(name)}>Renew…</button>` : nothing}</td>
+  <td class="act">${renewable && takesChanges() ? smallButton('Renew…', () => renew(name), `Renew the certificate of ${name}`) : nothing}</td>
 </tr>`;
 
 /** A certificate that only clients see is the operator's own. */

@@ -1,5 +1,6 @@
 // The dialog with commands to copy.
 import { call } from './api.js';
+import { button } from './button.js';
 import { open } from './dialog.js';
 import { directory } from './directory.js';
 import { session } from './session.js';
@@ -28,7 +29,7 @@ function save(name, data) {
 }
 
 const toolButton = (tool) =>
-  html`<button aria-pressed=${cli.tool === tool} @click=${() => ((cli.tool = tool), update())}>${tool}</button>`;
+  button(tool, () => ((cli.tool = tool), update()), { look: '', pressed: cli.tool === tool });
 
 function importCommand([, before, between]) {
   const [file, name] = ['image.qcow2', 'my-image'];
@@ -57,9 +58,9 @@ function dialog(adds, close) {
       ${adds ? importCommand(TOOLS[cli.tool]) : nothing}
     </div>
     <footer>
-      <button class="btn" @click=${openrc}>Download openrc</button>
-      ${cli.ca ? html`<button class="btn" @click=${() => save(CA_FILE, cli.ca)}>Download ${CA_FILE}</button>` : nothing}
-      <span class="sp"></span><button class="btn pri" @click=${close}>Done</button>
+      ${button('Download openrc', openrc)}
+      ${cli.ca ? button(`Download ${CA_FILE}`, () => save(CA_FILE, cli.ca)) : nothing}
+      <span class="sp"></span>${button('Done', close, { look: 'btn pri' })}
     </footer>`;
 }
 

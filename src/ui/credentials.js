@@ -1,6 +1,7 @@
 // Application credentials, with which programs log in without a user's password.
 import { IDENTITY, call, changeIdentity, frozen } from './api.js';
-import { ask, fail, open } from './dialog.js';
+import { button, formFor, smallButton, submitButton } from './button.js';
+import { ask, fail, open, workIn } from './dialog.js';
 import { directory, projectName } from './directory.js';
 import { ifTaken } from './failure.js';
 import { session } from './session.js';
@@ -29,7 +30,7 @@ const secret = (c) => html`<div class="lab">Login for ${c.name}<span class="sp">
   <pre id="credential" class="whole">${variables(c)}</pre>
   <p role="status">Copy it now, because the secret is not shown again.</p>`;
 
-const dialog = (title, body) => (close) => html`<header><h1>${title}</h1></header><div class="in">${body()}</div><footer><span class="sp"></span><button class="btn" @click=${close}>Done</button></footer>`;
+const dialog = (title, body) => (close) => html`<header><h1>${title}</h1></header><div class="in">${body()}</div><footer><span class="sp"></span>${button('Done', close)}</footer>`;
 
 const inKeystone = () => html`<p>Keystone keeps your application credentials. Manage them there:</p>
   ${command('openstack application credential list')}${command('openstack application credential create NAME')}`;
@@ -45,20 +46,14 @@ export function credentials(user = session.user) {
   const mayChange = () => !frozen() && !session.restricted;
   const read = () => call('GET', IDENTITY + path).then((reply) => ((form.list = reply.application_credentials), update()), (error) => fail(form, error));
 
-  async function create(event) {
-    event.preventDefault();
-    const element = event.target;
-    const { name, role, days } = /** @type {Record<string, string>} */ (Object.fromEntries(new FormData(element)));
+  async function create({ name, role, days }, element) {
     const wanted = { name: name.trim(), ...(role && { roles: [{ name: role }] }), ...(days && { expires_at: new Date(Date.now() + Number(days) * DAY).toISOString() }) };
-    Object.assign(form, { busy: true, error: null });
-    update();
-    try {
-      form.made = (await changeIdentity('POST', path, { application_credential: wanted }, form.signal).catch(ifTaken('credential', wanted.name))).application_credential;
+    const work = async (signal) => {
+      form.made = (await changeIdentity('POST', path, { application_credential: wanted }, signal).catch(ifTaken('credential', wanted.name))).application_credential;
       element.elements.name.value = '';
-    } catch (error) {
-      fail(form, error);
-    }
-    form.busy = false;
+      return form.made;
+    };
+    await workIn(form, work, secret);
     await read();
   }
 
@@ -80,9 +75,9 @@ export function credentials(user = session.user) {
     ${labelled('Role', html`<select name="role">${options([['', 'All of mine'], ...session.roles.map((r) => [r, r])], '')}</select>`)}
     ${labelled('Valid for', html`<select name="days">${options(LIVES, '365')}</select>`)}`;
   const creation = () => html`<p>A program logs in to the project ${session.project.name} with a credential, and needs no password.</p>
-    <form class="inline" @submit=${create}>${fields}<button class="btn pri" ?disabled=${form.busy}>Create</button></form>`;
+    ${formFor(create, [fields, submitButton('Create', { disabled: form.busy })], 'inline')}`;
   const row = (c) => html`<div class="item"><span><b>${c.name}</b> <span class="mut">${about(c)}</span><br /><span class="mono mut">${c.id}</span></span>
-    ${mayChange() ? html`<button class="btn sm" aria-label=${`Delete ${c.name}`} @click=${() => remove(c)}>Delete…</button>` : nothing}</div>`;
+    ${mayChange() ? smallButton('Delete…', () => remove(c), `Delete ${c.name}`) : nothing}</div>`;
   const body = () => html`${problem(form.error)}
     ${frozen() ? html`<div class="note"><p>Credentials cannot be created or deleted now, because the hosts accept no changes.</p></div>` : nothing}
     ${session.restricted ? html`<p>To create or delete credentials, log in with your password.</p>` : nothing}

@@ -1,5 +1,6 @@
 // Dialogs. Each owns its work through one abort signal, which Cancel, Escape and leaving the screen all raise.
-import { onForget, session } from './session.js';
+import { button, formFor, submitButton } from './button.js';
+import { holderOf, onForget, session } from './session.js';
 import { breakable, html, mount, nothing, notify, problem, rememberFocus, render, unmount, update } from './ui.js';
 import { Stopped } from './work.js';
 
@@ -18,6 +19,7 @@ export function open(view, { wide = false, fixed = false, closed = () => {}, for
   const work = new AbortController();
   const restoreFocus = rememberFocus();
   const close = () => {
+    form.closed = true;
     if (!form.finishes) {
       work.abort(); // at once, because the event comes later
     }
@@ -54,12 +56,12 @@ export function open(view, { wide = false, fixed = false, closed = () => {}, for
 
 /** “Done” is no Cancel: it closes the dialog, and lets the change finish that the user has just asked for. */
 export const doneButton = (form, close) =>
-  html`<button class="btn" @click=${() => ((form.finishes = true), close())}>Done</button>`;
+  button('Done', () => ((form.finishes = true), close()));
 
 /** A dialog that asks nothing. Its `title`, body() and buttons(close) are drawn anew with each update. */
 export function show(title, body, { done = false, buttons = () => nothing, ...options } = {}) {
   const last = (close) =>
-    done ? doneButton(options.form, close) : html`<button class="btn" @click=${close}>Close</button>`;
+    done ? doneButton(options.form, close) : button('Close', close);
   const view = (close) => html`<header><h1>${breakable(typeof title === 'function' ? title() : title)}</h1></header>
     <div class="in">${problem(options.form?.error)}${body()}</div>
     <footer>${buttons(close)}<span class="sp"></span>${last(close)}</footer>`;
@@ -93,12 +95,19 @@ export const ifStopped = (sentence) => (error) => {
   throw error;
 };
 
-/** Runs work(signal) of an open dialog, which is `busy` meanwhile. Returns whether it has succeeded. */
-export async function workIn(form, work) {
+/**
+ * Runs work(signal) of an open dialog, which is `busy` meanwhile. Returns whether it has succeeded. If the work makes
+ * something that is shown only once, shown(result) draws it, and gets a dialog of its own if this one was closed.
+ */
+export async function workIn(form, work, shown) {
+  const holder = holderOf(session);
   Object.assign(form, { busy: true, error: null });
   update();
   try {
-    await work(form.signal);
+    const result = await work(form.signal);
+    if (shown && form.closed && holder === holderOf(session)) {
+      show(form.heading, () => shown(result), { wide: true });
+    }
     return true;
   } catch (error) {
     fail(form, error);
@@ -117,23 +126,19 @@ export async function workIn(form, work) {
  */
 export function ask({ title, text, yes, no = 'Cancel', bad = false, run, ready = () => true, form = {}, fill }) {
   const draw = (close) => {
-    const go = async (event) => {
-      event.preventDefault();
-      const values = Object.fromEntries(new FormData(event.target));
-      if (!form.busy && (await workIn(form, (signal) => run(values, signal)))) {
+    const go = async (values) => {
+      if (await workIn(form, (signal) => run(values, signal))) {
         close();
       }
     };
-    return html`<form @submit=${go}>
-      <header><h1>${breakable(title)}</h1></header>
+    const answer = { look: `btn ${bad ? 'bad' : 'pri'}`, disabled: form.busy || !ready(), autofocus: !bad && !fill };
+    return formFor(go, html`<header><h1>${breakable(title)}</h1></header>
       <div class="in">${problem(form.error)}${typeof text === 'function' ? text() : text}</div>
       <footer>
         <span class="sp mut" role="status">${(form.busy && form.progress) || nothing}</span>
-        <button type="button" class="btn" ?autofocus=${bad} @click=${close}>${no}</button>
-        <button class=${`btn ${bad ? 'bad' : 'pri'}`} ?disabled=${form.busy || !ready()}
-          ?autofocus=${!bad && !fill}>${yes}</button>
-      </footer>
-    </form>`;
+        ${button(no, close, { autofocus: bad })}
+        ${submitButton(yes, answer)}
+      </footer>`);
   };
   return open(draw, { form });
 }

@@ -2,6 +2,7 @@
 //
 // The dialog may stay open for hours, while a pipeline changes the image. So it sends only what the user has changed.
 import { call, patch } from './api.js';
+import { button, formFor, smallButton, submitButton } from './button.js';
 import { ifStopped, open, workIn } from './dialog.js';
 import { Failure } from './failure.js';
 import { asText, isReserved, propertiesOf } from './fields.js';
@@ -116,7 +117,7 @@ function propertyRow(form, row, n) {
   const setValue = (event) => ((row.value = withBreaksOf(row.original, event.target.value)), update());
   return html`<div class="fld marked">
     <input aria-label="Property" ?required=${row.value} .value=${row.typedKey} @input=${setKey} />${textField(`Value of ${row.key}`, row.value, setValue)}
-    <button type="button" class="btn sm" aria-label=${`Remove ${row.key}`} @click=${() => (form.rows.splice(n, 1), update())}>Remove</button></div>`;
+    ${smallButton('Remove', () => (form.rows.splice(n, 1), update()), `Remove ${row.key}`)}</div>`;
 }
 
 function nameField(original, form) {
@@ -129,23 +130,22 @@ export function edit(image) {
   const warnings = novaWarnings();
   const minimum = (label, key) => labelled(label, html`<input type="number" min="0" max="2147483647" placeholder="None" .value=${form[key] || ''} @input=${(e) => (form[key] = e.target.value)} />`);
   open((close) => {
-    const submit = async (event) => {
-      event.preventDefault();
+    const submit = async () => {
       const work = async (signal) => (await save(image, form, signal).finally(() => reread([image.id]))) && say('Saved');
-      if (!form.busy && (await workIn(form, work))) {
+      if (await workIn(form, work)) {
         close();
       }
     };
-    return html`<form @submit=${submit}><header><h1>Edit ${breakable(nameOf(image))}</h1></header>
+    return formFor(submit, html`<header><h1>Edit ${breakable(nameOf(image))}</h1></header>
       <div class="in">
         ${problem(form.error)}
         ${labelled('Name', nameField(image.name ?? '', form))}
         ${labelled('Tags', html`<input .value=${form.tags} @input=${(e) => (form.tags = e.target.value)} />`, 'Separated by commas')}
         <div class="row">${minimum('Minimum disk, GiB', 'min_disk')}${minimum('Minimum RAM, MiB', 'min_ram')}</div>
-        <div class="lab">Properties<span class="sp"></span><button type="button" class="btn sm" @click=${() => (form.rows.push(rowOf('', '')), update())}>Add</button></div>
+        <div class="lab">Properties<span class="sp"></span>${smallButton('Add', () => (form.rows.push(rowOf('', '')), update()))}</div>
         ${form.rows.map((row, n) => propertyRow(form, row, n))}
         ${warnings(form.rows.map(({ key, value }) => [key, value]))}
       </div>
-      <footer><span class="sp"></span><button type="button" class="btn" @click=${close}>Cancel</button><button class="btn pri">Save</button></footer></form>`;
+      <footer><span class="sp"></span>${button('Cancel', close)}${submitButton('Save')}</footer>`);
   }, { form });
 }

@@ -1,6 +1,7 @@
 // What happened: who changed what, and what the cluster did. The page Health shows the newest events, and
 // the page Activity all of them, with filters.
 import { call } from './api.js';
+import { smallButton } from './button.js';
 import { navigate, place } from './place.js';
 import { isAdmin } from './session.js';
 import { html, nothing, options, problem, update } from './ui.js';
@@ -128,6 +129,6 @@ export function allEvents() {
       <select aria-label="Period" @change=${set('hours')}>${options(PERIODS, hours)}</select>
     </div>
     ${found.length ? html`<ol class="ev card">${found.slice(0, log.rows).map(row)}</ol>` : nothing}
-    <div class="foot">${found.length > log.rows ? html`<button class="btn sm" @click=${() => show(log.rows + ROWS)}>Older</button>` : !log.list || needsOlder() ? 'Reading the events' : count(found.length, 'event')}</div>
+    <div class="foot">${found.length > log.rows ? smallButton('Older', () => show(log.rows + ROWS)) : !log.list || needsOlder() ? 'Reading the events' : count(found.length, 'event')}</div>
   </section>`;
 }

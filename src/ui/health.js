@@ -1,6 +1,7 @@
 // Is the library healthy, and if not, what is to be done? One sentence, the hosts' answers, a card for each
 // warning, the hosts, what happened, and where the images are.
 import { HOME, call, cutOff, homeIsKnown, hosts, lost, unreached } from './api.js';
+import { button } from './button.js';
 import { cacheTable, cachesDown, readCaches } from './caches.js';
 import { byCard, cards, start as startHosts } from './cards.js';
 import { care } from './care.js';
@@ -189,7 +190,7 @@ function hostRow(h, s) {
   </tr>`;
 }
 
-const hostTable = (s) => html`<section class="sec"><h2>Hosts ${takesChanges() ? html`<button class="link" @click=${joinToken}>Add a host</button><button class="link" @click=${witnessToken}>Add a witness</button>` : nothing}</h2>
+const hostTable = (s) => html`<section class="sec"><h2>Hosts ${takesChanges() ? html`${button('Add a host', joinToken, { look: 'link' })}${button('Add a witness', witnessToken, { look: 'link' })}` : nothing}</h2>
   <div class="wrap"><table class="stack">
     <thead><tr><th>Host</th><th>State</th><th>Role</th><th>Disk used</th><th class="num">Sync latency</th><th class="num">Version</th><td></td></tr></thead>
     <tbody>${s ? s.hosts.map((h) => hostRow(h, s)) : bones(3, ['w2', 'w1', 'w2', 'w3', 'w1', 'w1', 'w1'])}</tbody>

@@ -1,6 +1,7 @@
 // The list of images: search, filters, marked rows, and the uploads above it.
 import { ACTIONS, entriesFor } from './actions.js';
 import { frozen } from './api.js';
+import { button, onPress, smallButton } from './button.js';
 import { attempt } from './dialog.js';
 import { projectName } from './directory.js';
 import { imagesInRows, listRows, toggleGroup } from './groups.js';
@@ -16,7 +17,7 @@ import {
 } from './search.js';
 import { isAdmin, session } from './session.js';
 import { health, lacking, places } from './status.js';
-import { bones, breakable, html, menu, note, nothing, options, problem, render, smallButton, update } from './ui.js';
+import { bones, breakable, html, menu, note, nothing, options, problem, render, update } from './ui.js';
 import { jobs } from './upload.js';
 import { bytes, count, day, dayAndHour, number, of, span } from './words.js';
 import { every } from './work.js';
@@ -145,7 +146,7 @@ function markedBar() {
     <b>${number(marked.size)} selected, ${bytes(totalSize(images))}</b>
     ${buttons.map(([label, run]) => smallButton(label, run))}
     ${more().length ? menu('More actions for the selection', more) : nothing}
-    <button class="link" @click=${unmark}>Clear selection</button>
+    ${button('Clear selection', unmark, { look: 'link' })}
     ${marked.size === 1 ? html`<span class="mut">Hold Shift to select a range</span>` : nothing}
   </div>`;
 }
@@ -236,7 +237,7 @@ function groupRow(group, n) {
   const badges = statesOfGroup(images);
   return html`<tr class="group" aria-rowindex=${n + 2}>
     <td class="ck">${boxFor(images, `Select ${amount} of ${name}`)}</td>
-    <th scope="row" title=${`${name}, VM ${newest.instance_uuid}`} @click=${() => toggleGroup(group)}><div><button aria-expanded=${group.open} aria-label=${`${name}, ${amount}`}><bdi>${name}</bdi></button> <bdi class="mut">${server}</bdi></div
+    <th scope="row" title=${`${name}, VM ${newest.instance_uuid}`} @click=${onPress(() => toggleGroup(group))}><div>${button(html`<bdi>${name}</bdi>`, () => toggleGroup(group), { look: '', label: `${name}, ${amount}`, expanded: group.open })} <bdi class="mut">${server}</bdi></div
       ><small>${badges.map(([text, shape]) => (shape === 'ok' ? nothing : html`<span class=${`st phone ${shape}`}>${text}</span>`))}</small><small>${amount}, newest ${span((Date.now() - Date.parse(newest.created_at)) / 1000)} ago</small></th>
     <td class="few">${badges.map(([text, shape]) => html`<span class=${`st ${shape}`}>${text}</span>`)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(newest.owner)}>${projectName(newest.owner)}</td>` : nothing}
@@ -280,7 +281,7 @@ function heading(key, text, cls = '') {
   const on = order.key === key;
   const down = on ? !order.down : !['name', 'owner'].includes(key);
   const sort = () => navigate({ sort: key === 'created_at' ? '' : key, order: down ? '' : 'up' });
-  return html`<th class=${cls} aria-sort=${on ? (order.down ? 'descending' : 'ascending') : nothing}><button @click=${sort}>${text}${on ? (order.down ? ' ↓' : ' ↑') : ''}</button></th>`;
+  return html`<th class=${cls} aria-sort=${on ? (order.down ? 'descending' : 'ascending') : nothing}>${button(`${text}${on ? (order.down ? ' ↓' : ' ↑') : ''}`, sort, { look: '' })}</th>`;
 }
 
 /** Arrows go from image to image. */
@@ -358,10 +359,10 @@ const mayAdd = () => may('add_image') && may('upload_image');
 
 const buttons = () =>
   mayAdd()
-    ? html`<button class="btn" @click=${() => openCli(true)}>Import with CLI</button>
-        <button class="btn" ?disabled=${frozen()} @click=${() => add('openUrl')}>Import from URL</button>
-        <button class="btn pri" ?disabled=${frozen()} @click=${() => add('openUpload')}>Upload image</button>`
-    : html`<button class="btn" @click=${() => openCli(false)}>Log in with CLI</button>`;
+    ? html`${button('Import with CLI', () => openCli(true))}
+        ${button('Import from URL', () => add('openUrl'), { disabled: frozen() })}
+        ${button('Upload image', () => add('openUpload'), { look: 'btn pri', disabled: frozen() })}`
+    : button('Log in with CLI', () => openCli(false));
 
 const emptyForReaders = () => html`<section class="card none">
   <h2>No images yet</h2>
@@ -372,19 +373,18 @@ const empty = () => html`<section class="card none">
   <h2>No images yet</h2>
   <p>Virtual machines start from images. There are three ways to bring one here.</p>
   <div class="ways">
-    <div><h2>Upload</h2><p>A file on this computer, sent by the browser.</p><button class="btn pri" ?disabled=${frozen()} @click=${() => add('openUpload')}>Upload image</button></div>
-    <div><h2>Import from URL</h2><p>The library downloads it by itself, say from a distribution's site.</p><button class="btn" ?disabled=${frozen()} @click=${() => add('openUrl')}>Import from URL</button></div>
-    <div><h2>Import with CLI</h2><p>From a server or a script, with commands that are ready to copy.</p><button class="btn" @click=${() => openCli(true)}>Import with CLI</button></div>
+    <div><h2>Upload</h2><p>A file on this computer, sent by the browser.</p>${button('Upload image', () => add('openUpload'), { look: 'btn pri', disabled: frozen() })}</div>
+    <div><h2>Import from URL</h2><p>The library downloads it by itself, say from a distribution's site.</p>${button('Import from URL', () => add('openUrl'), { disabled: frozen() })}</div>
+    <div><h2>Import with CLI</h2><p>From a server or a script, with commands that are ready to copy.</p>${button('Import with CLI', () => openCli(true))}</div>
   </div>
 </section>`;
 
-const pointer = ([list, n]) => html`<button class="btn pri" @click=${() => navigate({ ...NO_FILTER, q: filter.q, list })}
-  >Show ${count(n, 'match', 'matches')} in “${lists[list].replace(' images', '')}”</button>`;
+const pointer = ([list, n]) => button(`Show ${count(n, 'match', 'matches')} in “${lists[list].replace(' images', '')}”`, () => navigate({ ...NO_FILTER, q: filter.q, list }), { look: 'btn pri' });
 
 const nothingFound = () => html`<section class="card none">
   <h2>No image matches</h2>
   <p>${[filter.q && `“${filter.q}”`, filter.kind && kinds[filter.kind], visibilities[filter.visibility], states[filter.status]?.[0], filter.owner && projectName(filter.owner), ages[filter.age] && `${ages[filter.age]} old`].filter(Boolean).join(', ')}: none of ${count(now.list.length, 'image')}.</p>
-  <div class="do"><button class="btn" @click=${clear}>Clear filters</button>
+  <div class="do">${button('Clear filters', clear)}
     ${filter.q.trim() ? foundElsewhere().map(pointer) : nothing}</div>
 </section>`;
 
@@ -400,7 +400,7 @@ const hasTab = (list) =>
 const listTabs = () => html`<div class="tabs" role="group" aria-label="List">
   ${Object.entries(lists)
     .filter(([list]) => hasTab(list))
-    .map(([list, name]) => html`<button aria-pressed=${filter.list === list} aria-label=${name} @click=${() => navigate({ ...NO_FILTER, list })}>${name.replace(' images', '')}</button>`)}
+    .map(([list, name]) => button(name.replace(' images', ''), () => navigate({ ...NO_FILTER, list }), { look: '', label: name, pressed: filter.list === list }))}
 </div>`;
 
 const explainList = () =>
@@ -423,14 +423,14 @@ function narrowing() {
       ><input id="find" type="search" placeholder="Name, ID, tag or OS" aria-label="Search images" .value=${filter.q} @input=${searchFor} /><kbd>/</kbd></label
     >
     <div class="seg" role="group" aria-label="Kind">
-      ${Object.entries(kinds).map(([k, word]) => html`<button aria-pressed=${filter.kind === k} @click=${() => navigate({ kind: k })}>${word} ${now.list ? number(numbers[k || 'all']) : ''}</button>`)}
+      ${Object.entries(kinds).map(([k, word]) => button(`${word} ${now.list ? number(numbers[k || 'all']) : ''}`, () => navigate({ kind: k }), { look: '', pressed: filter.kind === k }))}
     </div>
     ${choice('visibility', 'Visibility', visibilities)}${showsDeleted() ? nothing : choice('status', 'Status', Object.fromEntries(Object.entries(states).map(([k, v]) => [k, v[0]])))}
     ${choice('age', 'Age', ages)}
     ${isAdmin() ? choice('owner', 'Owner', Object.fromEntries([...numbers.owners, filter.owner].filter(Boolean).map((id) => [id, projectName(id)]).sort((a, b) => (a[1] < b[1] ? -1 : 1)))) : nothing}`;
 }
 
-const filters = () => html`<div class="flt">${narrowing()}${filtered() ? html`<button class="link" @click=${clear}>Clear filters</button>` : nothing}</div>`;
+const filters = () => html`<div class="flt">${narrowing()}${filtered() ? button('Clear filters', clear, { look: 'link' }) : nothing}</div>`;
 
 function body() {
   const list = found();
@@ -439,7 +439,7 @@ function body() {
   return html`${listTabs()}${none ? nothing : filters()}${marked.size ? markedBar() : nothing}${now.list && !list.length ? instead() : table(listRows())}
     <div class="foot">
       <span role="status">${now.list && !none ? `${filtered() ? `${number(list.length)} of ` : ''}${count(now.list.length, 'image')}${now.reading ? ', and more are being read' : now.more ? ', the newest ones' : ''}` : ''}</span>
-      ${now.more && filter.q.trim() ? html`<button class="link" @click=${() => attempt(() => searchAll(filter.q.trim()))}>Look among the others for exactly this name or ID</button>` : nothing}
+      ${now.more && filter.q.trim() ? button('Look among the others for exactly this name or ID', () => searchAll(filter.q.trim()), { look: 'link' }) : nothing}
     </div>`;
 }
 

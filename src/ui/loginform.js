@@ -1,4 +1,5 @@
 // The login form, on its own page or above the page whose login has ended.
+import { button, formFor, submitButton } from './button.js';
 import { open } from './dialog.js';
 import { withDomains } from './directory.js';
 import { loginFailure, reworded } from './failure.js';
@@ -28,10 +29,8 @@ async function tryLogin(run) {
   update();
 }
 
-function submitLogin(event) {
-  event.preventDefault();
-  const { user, password, domain, token, id, secret } = Object.fromEntries(new FormData(event.target));
-  tryLogin(() =>
+function submitLogin({ user, password, domain, token, id, secret }) {
+  return tryLogin(() =>
     loginState.way === 'password'
       ? logIn({ user, password, domain, project: session?.project?.id })
       : logInWith({ token: token?.trim(), id: id?.trim(), secret }),
@@ -81,18 +80,21 @@ function anotherWay([way, { link }]) {
   };
   return way === loginState.way
     ? nothing
-    : html`<button type="button" class="link" @click=${choose}>${link}</button><br />`;
+    : html`${button(link, choose, { look: 'link' })}<br />`;
 }
 
 function projectChoice({ token, projects }) {
   const back = () => (abandonLogin(), resetLoginForm(), update());
-  const button = (project, n) =>
-    html`<button class=${`btn ${n ? '' : 'pri'}`} ?autofocus=${!n} ?disabled=${loginState.busy}
-      @click=${() => tryLogin(() => enter(project.id, token))}>${project.label}</button>`;
+  const choice = (project, n) =>
+    button(project.label, () => tryLogin(() => enter(project.id, token)), {
+      look: n ? 'btn' : 'btn pri',
+      autofocus: !n,
+      disabled: loginState.busy,
+    });
   return html`<h1>Choose a project</h1>
     ${problem(loginState.error)}
-    <div class="do">${projects.map(button)}</div>
-    <p><button class="link" ?disabled=${loginState.busy} @click=${back}>Back to the login</button></p>`;
+    <div class="do">${projects.map(choice)}</div>
+    <p>${button('Back to the login', back, { look: 'link', disabled: loginState.busy })}</p>`;
 }
 
 function loginForm() {
@@ -100,11 +102,10 @@ function loginForm() {
   if (choice) {
     return projectChoice(choice);
   }
-  return html`<form @submit=${submitLogin}>
+  return formFor(submitLogin, html`
     ${session ? nothing : html`<h1>Log in</h1>`} ${problem(error)} ${LOGIN_WAYS[way].fields()}
-    <button class="btn pri" ?disabled=${busy}>${busy ? 'Logging in' : 'Log in'}</button>
-    <p>${Object.entries(LOGIN_WAYS).map(anotherWay)}</p>
-  </form>`;
+    ${submitButton(busy ? 'Logging in' : 'Log in', { disabled: busy })}
+    <p>${Object.entries(LOGIN_WAYS).map(anotherWay)}</p>`);
 }
 
 /** Says so until the hosts have revoked all tokens of a login that was left. */
@@ -132,7 +133,7 @@ export function askAgain() {
       ${loginForm()}
     </div>
     <footer>
-      <button type="button" class="btn" @click=${ended ? logOut : close}>${ended ? 'Log out' : 'Later'}</button>
+      ${button(ended ? 'Log out' : 'Later', ended ? logOut : close)}
     </footer>`;
   const closed = () => {
     closeQuestion = null;

@@ -1,5 +1,6 @@
 // The hosts' addresses, the virtual IP, and whether one of two hosts can switch the other off.
 import { call, site, unreached } from './api.js';
+import { button, smallButton } from './button.js';
 import { open } from './dialog.js';
 import { Failure } from './failure.js';
 import { witnessToken } from './hosts.js';
@@ -55,7 +56,7 @@ const findings = (r) => html`<p role="status" class=${`st ${verdict(r)[0]}`}>${v
  */
 async function check(h) {
   let found = html`<p role="status">Asking the fence device…</p>`;
-  open((close) => html`<header><h1>Fencing by ${h.name}</h1></header><div class="in">${found}</div><footer><span class="sp"></span><button class="btn pri" @click=${close}>Close</button></footer>`);
+  open((close) => html`<header><h1>Fencing by ${h.name}</h1></header><div class="in">${found}</div><footer><span class="sp"></span>${button('Close', close, { look: 'btn pri' })}</footer>`);
   const silent = new Failure(`This browser does not reach ${h.name}.`, { help: 'Run “tessera doctor” there.' });
   const only = unreached.includes(h.api_url) && health.status.answered_by === h.name ? site() : h.api_url;
   found = await call('POST', '/v1/fence/status', { only, ms: (h.report.fence_timeout_ms ?? 0) + 10000 }).then((r) => (r.host === h.name ? problem(silent) : findings(r)), (error) => html`${problem(error.status ? error : silent)}`);
@@ -75,7 +76,7 @@ function fenceState(h) {
 const fenceRow = (h) => html`<tr>
   <th scope="row"><b>${h.name}</b></th>
   <td class="text"><span class=${`st ${fenceState(h)[0]}`}>${fenceState(h)[1]}</span></td>
-  <td class="act">${h.state === 'up' && h.report?.fences ? html`<button class="btn sm" aria-label=${`Check fencing by ${h.name}`} @click=${() => check(h)}>Check</button>` : nothing}</td>
+  <td class="act">${h.state === 'up' && h.report?.fences ? smallButton('Check', () => check(h), `Check fencing by ${h.name}`) : nothing}</td>
 </tr>`;
 
 function fencing(s) {
@@ -84,7 +85,7 @@ function fencing(s) {
   }
   return html`<p>When one of two hosts crashes, the other takes over automatically only if it can switch that host off. For that, set fence_hook in each host’s file. With a witness, no fencing is needed.</p>
     <div class="wrap"><table class="stack"><thead><tr><th>Host</th><th>Can switch the other host off</th><td></td></tr></thead><tbody>${s.hosts.map(fenceRow)}</tbody></table></div>
-    ${takesChanges() ? html`<div class="do"><button class="btn sm" @click=${witnessToken}>Add a witness…</button></div>` : nothing}`;
+    ${takesChanges() ? html`<div class="do">${smallButton('Add a witness…', witnessToken)}</div>` : nothing}`;
 }
 
 export function network(s, settings) {

@@ -1,10 +1,11 @@
 // The cards of uploads and imports, above the list.
 import { ACTIONS, perform } from './actions.js';
 import { HOME, cutOff, lost, stale } from './api.js';
-import { ask, attempt } from './dialog.js';
+import { button, formFor, smallButton, submitButton } from './button.js';
+import { attempt } from './dialog.js';
 import { Failure } from './failure.js';
 import { health } from './status.js';
-import { html, labelled, note, nothing, problem, smallButton } from './ui.js';
+import { html, labelled, note, nothing, problem } from './ui.js';
 import {
   chooseAgain, chooseDisks, closeJob, continueWith, dropJob, jobs, outcomeOf, pauseJob, resumeJob, startOver,
 } from './upload.js';
@@ -128,20 +129,10 @@ function brokenCard(job) {
 
 /** Without a descriptor, the hosts cannot tell which files of an archive are its disks. */
 function disksField(job) {
-  const submit = (event) => {
-    event.preventDefault();
-    chooseDisks(
-      job,
-      event.target.disks.value
-        .split(',')
-        .map((name) => name.trim())
-        .filter(Boolean),
-    );
-  };
+  const submit = ({ disks }) => chooseDisks(job, disks.split(',').map((name) => name.trim()).filter(Boolean));
   const field = html`<input name="disks" required pattern=".*[^\\s,].*" placeholder="system.qcow2, data.qcow2" />`;
-  return html`<form class="inline" @submit=${submit}>
-    ${labelled('Disks to import, by their file names and with commas between them', field)}
-    <button class="btn">Import these</button></form>`;
+  const label = 'Disks to import, by their file names and with commas between them';
+  return formFor(submit, [labelled(label, field), submitButton('Import these', { look: 'btn' })], 'inline');
 }
 
 const failedCard = (job) => html`${problem(job.error)}${job.error.changed ? fileField(job, startOver) : nothing}
@@ -151,32 +142,23 @@ const sendingCard = (job) =>
   html`${job.state === 'sending' ? problem(job.full ?? (job.lanes?.stuck && tooSlow(job))) : nothing}
   ${strip(job)}${legend(job)}`;
 
-function cancelJob(job) {
-  if (job.state === 'failed' || job.state === 'waiting') {
-    dropJob(job);
-    return;
-  }
-  ask({
+/** An upload that waits may have been sent nearly whole before. */
+const beforeCancel = (job) =>
+  (job.state === 'waiting' ? job.sent > 0 || job.upload : job.state !== 'failed') && {
     title: `Cancel the upload of ${job.fields.name}?`,
     text: html`<p>What was sent is deleted${job.allDisks ? ', except for disks that are ready' : ''}.
       The file on this computer stays as it is.</p>`,
     yes: 'Cancel the upload',
     no: 'Keep it',
-    bad: true,
-    run: () => dropJob(job),
-  });
-}
+  };
 
-const DOUBLE_CLICK = 700; // ms
-
-/** Each of these buttons takes the place of another, which the second half of a double click would hit. */
 function jobButtons(job) {
-  const resume = (event) => event.detail < 2 && ((job.resumedAt = Date.now()), resumeJob(job));
-  const settled = (run) => (event) => event.detail < 2 && !(Date.now() - job.resumedAt < DOUBLE_CLICK) && run(job);
+  const resume = () => resumeJob(job);
+  const ending = ['failed', 'broken'].includes(job.state) ? 'Give up' : 'Cancel';
   return html`${job.state === 'failed' && !job.error.changed ? smallButton('Try again', resume) : nothing}
     ${job.state === 'paused' ? smallButton('Go on', resume) : nothing}
-    ${job.state === 'sending' && job.at ? smallButton('Pause', settled(pauseJob)) : nothing}
-    ${smallButton(['failed', 'broken'].includes(job.state) ? 'Give up' : 'Cancel', () => cancelJob(job))}`;
+    ${job.state === 'sending' && job.at ? smallButton('Pause', () => pauseJob(job)) : nothing}
+    ${button(ending, () => dropJob(job), { look: 'btn sm', asks: () => beforeCancel(job) })}`;
 }
 
 const uploadCard = (job) => html`<section class="card up" aria-label=${`Upload of ${job.fields.name}`}>

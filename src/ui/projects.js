@@ -1,6 +1,7 @@
 // Projects with their quotas and what they use. A member sees the own one.
 import { formatAddress } from './address.js';
 import { call, changeIdentity, frozen } from './api.js';
+import { button, smallButton } from './button.js';
 import { projectChooser } from './choose.js';
 import { ask } from './dialog.js';
 import { directory, projectName, readDirectory } from './directory.js';
@@ -166,13 +167,13 @@ const imagesLink = (p) =>
 const row = (p) => html`<tr>
   <th scope="row"><b title=${p.name}>${breakable(p.name)}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}${imagesLink(p)}`}</small></th>
   ${isAdmin() ? spaceTaken(p) : nothing}${Object.keys(LIMITS).map((key) => use(p, key))}
-  <td class="act">${mayChange() ? html`<span class="acts"><button class="btn sm" aria-label=${`Quota of ${p.name}`} @click=${() => edit(p)}>Quota…</button>${more(p)}</span>` : nothing}</td>
+  <td class="act">${mayChange() ? html`<span class="acts">${smallButton('Quota…', () => edit(p), `Quota of ${p.name}`)}${more(p)}</span>` : nothing}</td>
 </tr>`;
 
 const addition = () =>
   directory.embedded
-    ? html`<button class="btn pri" @click=${create}>New project</button>`
-    : html`<button class="btn" @click=${editAnother}>Quota of another project…</button>`;
+    ? button('New project', create, { look: 'btn pri' })
+    : button('Quota of another project…', editAnother);
 
 export const view = () => html`<div class="hd"><h1>Projects</h1>${isAdmin() ? html`<span class="mut">Those that take the most disk space come first</span>` : nothing}<span class="sp"></span>${mayChange() ? addition() : nothing}</div>
   ${now.error?.status || !now.list ? problem(now.error, refresh) : nothing}

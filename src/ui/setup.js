@@ -1,5 +1,6 @@
 // The hosts' checklist for a safe setup. It is shown while a line is open.
 import { call } from './api.js';
+import { smallButton } from './button.js';
 import { ask } from './dialog.js';
 import { joinToken, witnessToken } from './hosts.js';
 import { refreshHealth, takesChanges } from './status.js';
@@ -26,7 +27,7 @@ const BUTTONS = [
 
 function remedy(line) {
   const [, text, run] = (takesChanges() && BUTTONS.find(([does]) => does.test(line.command))) || [];
-  return text ? html`<div class="do"><button class="btn sm" @click=${run}>${text}</button></div>` : command(line.command);
+  return text ? html`<div class="do">${smallButton(text, run)}</div>` : command(line.command);
 }
 
 const row = (line) => html`<li>

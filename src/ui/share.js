@@ -1,12 +1,13 @@
 // Giving an image to others: to a project as a member or as its owner, or to any tool as a link.
 import { call, readList, setField } from './api.js';
+import { button, formFor, smallButton, submitButton } from './button.js';
 import { isUnknownId, projectChooser } from './choose.js';
 import { ask, ifStopped, show, workIn } from './dialog.js';
 import { projectName } from './directory.js';
 import { Failure } from './failure.js';
 import { nameOf, ownerOf, readAbout, reread } from './list.js';
 import { mayNow } from './rights.js';
-import { command, copyButton, html, labelled, note, nothing, options, say, smallButton } from './ui.js';
+import { command, copyButton, html, labelled, note, nothing, options, say } from './ui.js';
 import { moment } from './words.js';
 import { optional } from './work.js';
 
@@ -47,11 +48,7 @@ export function share(image) {
     element.reset();
   }
 
-  const submit = (event) => {
-    const element = event.target;
-    event.preventDefault();
-    change((signal) => add(element, signal));
-  };
+  const submit = (values, element) => change((signal) => add(element, signal));
   const row = ({ member_id: id, status }) => {
     const stop = () => change((signal) => call('DELETE', `${path}/members/${encodeURIComponent(id)}`, { signal }));
     const doubt = status === 'pending' && isUnknownId(id) ? '; this ID could not be checked' : '';
@@ -69,7 +66,7 @@ export function share(image) {
     form.members.length ? [form.members.map(row), accept] : html`<p class="mut">It has no members.</p>`;
   const body = () => html`${['public', 'community'].includes(image.visibility) ? open : nothing}
     ${form.former.length ? before() : nothing}
-    <form class="inline" @submit=${submit}>${chooser.field()}<button class="btn pri">Share</button></form>
+    ${formFor(submit, [chooser.field(), submitButton('Share')], 'inline')}
     ${chooser.warning()}${form.members ? members() : form.error ? nothing : READING}`;
   show(`Share ${nameOf(image)}`, body, { form, done: true });
   workIn(form, read);
@@ -122,15 +119,12 @@ const newLink = (link) => html`<div class="lab">New link ${endOf(link)}<span cla
 export function links(image) {
   const path = `/v1/images/${image.id}/links`;
   const form = { links: null, made: null };
-  const run = (change) =>
-    workIn(form, async (signal) => {
-      await change?.({ signal, ms: 20000 });
-      form.links = (await readList(path, 'links')).items;
-    });
-  const create = (event) => {
-    event.preventDefault();
-    const body = { seconds: Number(event.target.seconds.value) };
-    run(async (options) => (form.made = await call('POST', path, { ...options, body })));
+  const read = async () => (form.links = (await readList(path, 'links')).items);
+  const run = (change) => workIn(form, (signal) => change({ signal, ms: 20000 }).then(read));
+  const create = async ({ seconds }) => {
+    const body = { seconds: Number(seconds) };
+    const work = async (signal) => (form.made = await call('POST', path, { body, signal, ms: 20000 }));
+    await ((await workIn(form, work, newLink)) && workIn(form, read));
   };
   const revoke = (link) =>
     run(async (options) => {
@@ -140,17 +134,16 @@ export function links(image) {
   const row = (link) => html`<div class="item"><span><span class="mono">${endOf(link)}</span>
       by <b>${makerOf(link)}</b>, expires at ${moment(link.expires_at)}
       ${link.works === false ? html`<span class="mut">It does not work at present.</span>` : nothing}</span>
-    <button class="btn sm" ?disabled=${form.busy} @click=${() => revoke(link)}>Revoke</button></div>`;
+    ${button('Revoke', () => revoke(link), { look: 'btn sm', disabled: form.busy })}</div>`;
+  const life = labelled('Valid for', html`<select name="seconds">${options(LIVES, 3600)}</select>`);
   const creation = () => html`<p>Anybody who has a link can download this image without logging in.
       Use one for tools that only take a URL, such as Proxmox, iPXE or a BMC.</p>
-    <form class="inline" @submit=${create}>
-      ${labelled('Valid for', html`<select name="seconds">${options(LIVES, 3600)}</select>`)}
-      <button class="btn pri" ?disabled=${form.busy}>Create link</button></form>`;
+    ${formFor(create, [life, submitButton('Create link', { disabled: form.busy })], 'inline')}`;
   const resting = html`<p>The links of a deactivated image work again when it is reactivated,
     unless you revoke them.</p>`;
   const list = () => (form.links.length ? form.links.map(row) : html`<p class="mut">It has no links.</p>`);
   const body = () => html`${image.status === 'active' ? creation() : resting}
     ${form.made ? newLink(form.made) : nothing}${form.links ? list() : form.error ? nothing : READING}`;
   show(`Links to ${nameOf(image)}`, body, { form, done: true });
-  run();
+  workIn(form, read);
 }

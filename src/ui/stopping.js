@@ -1,5 +1,6 @@
 // Stopping a host for a while or for good, by the steps of docs/hosts.md.
 import { call } from './api.js';
+import { button } from './button.js';
 import { ask, attempt, show, workIn } from './dialog.js';
 import { reworded } from './failure.js';
 import { callWhenChecked, hostPath, removeHost } from './hosts.js';
@@ -63,7 +64,7 @@ export function showStopCheck(name) {
   const [form, answer] = [{}, {}];
   let end = () => {};
   const buttons = (close) =>
-    html`<button class="btn" @click=${() => (close(), endMaintenance(name))}>End maintenance</button>`;
+    button('End maintenance', () => (close(), endMaintenance(name)));
   show(`May ${name} be stopped?`, () => stopAnswer(name, answer), { form, buttons, closed: () => end() });
   end = every(5000, () => askToStop(name, answer, form.signal));
 }
@@ -172,14 +173,13 @@ export function drain(name) {
     workIn(form, () =>
       call('PATCH', hostPath(name), { body: { drain: on } }).then(() => Promise.all([read(), refreshHealth()])),
     );
-  const button = (look, text, run) =>
-    html`<button class=${`btn ${look}`} ?disabled=${form.busy} @click=${run}>${text}</button>`;
+  const step = (look, text, run) => button(text, run, { look: `btn ${look}`, disabled: form.busy });
   const buttons = (close) => {
     const { plan } = form;
     const mayRemove = plan?.drain && plan.empty && (!isUp(name) || removableRunning(plan));
-    return html`${plan?.drain ? button('', plan.empty ? 'Use it again' : 'Stop draining', set(false)) : nothing}
-      ${mayRemove ? button('bad', `Remove ${name}…`, () => (close(), removeHost(name, isUp(name)))) : nothing}
-      ${plan && !plan.drain ? button('pri', `Drain ${name}`, set(true)) : nothing}`;
+    return html`${plan?.drain ? step('', plan.empty ? 'Use it again' : 'Stop draining', set(false)) : nothing}
+      ${mayRemove ? step('bad', `Remove ${name}…`, () => (close(), removeHost(name, isUp(name)))) : nothing}
+      ${plan && !plan.drain ? step('pri', `Drain ${name}`, set(true)) : nothing}`;
   };
   const body = () => html`${problem(form.unread)}${form.plan ? orphans(form.plan) : nothing}${stepOf(name, form)[1]}`;
   show(() => stepOf(name, form)[0], body, { form, buttons, closed: every(2000, read) });

@@ -1,5 +1,6 @@
 // What the screens share: drawing, the focus, messages, and parts of forms and tables.
 import { hosts } from './api.js';
+import { button, smallButton } from './button.js';
 import { Failure, inPageWords } from './failure.js';
 import { onForget } from './session.js';
 import { html, nothing, render } from './lit-html.js';
@@ -119,11 +120,22 @@ export const notifications = () =>
 export const note = (text, look = '', buttons = nothing) =>
   html`<div class=${`note ${look}`}><p>${text}</p>${buttons}</div>`;
 
-export const smallButton = (text, run, label = nothing) =>
-  html`<button type="button" class="btn sm" aria-label=${label} @click=${run}>${text}</button>`;
-
-/** Lets the browser save what is at that address. */
-export const saveFrom = (href, download = '') => Object.assign(document.createElement('a'), { href, download }).click();
+/**
+ * Lets the browser save what is at that address. A link to another origin would count as leaving the page, which
+ * disturbs uploads, so a frame asks for it. A frame reports a load only if it has got something else than a download.
+ */
+export function saveFrom(href, download = '') {
+  if (new URL(href).origin === location.origin) {
+    Object.assign(document.createElement('a'), { href, download }).click();
+    return;
+  }
+  const frame = Object.assign(document.createElement('iframe'), { src: href, hidden: true });
+  frame.addEventListener('load', () => {
+    frame.remove();
+    notify(`The download from ${new URL(href).host} has not begun. Try it again.`);
+  });
+  document.body.append(frame);
+}
 
 const linkToHost = (url) => html`<a class="link" href=${`${url}/ui/`}>${new URL(url).host}</a> `;
 
@@ -162,8 +174,7 @@ export async function copy(text) {
 }
 
 export const copyButton = (text, what = '', look = 'btn sm') =>
-  html`<button type="button" class=${look} aria-label=${`Copy ${what}`.trim()}
-    @click=${() => copy(typeof text === 'function' ? text() : text)}>Copy</button>`;
+  button('Copy', () => copy(typeof text === 'function' ? text() : text), { look, label: `Copy ${what}`.trim() });
 
 /** A command to run in a shell. */
 export const command = (line) =>
@@ -212,7 +223,7 @@ export function menu(label, items) {
     const box = event.currentTarget.closest('details');
     box.open = false;
     box.querySelector('summary').focus(); // where the focus returns to after a dialog
-    run();
+    return run();
   };
   const draw = ({ currentTarget: box }) => {
     const pop = box.lastElementChild;
@@ -220,7 +231,7 @@ export function menu(label, items) {
       box.open
         ? items()
             .filter(Boolean)
-            .map(([text, run]) => html`<button type="button" @click=${(e) => chosen(e, run)}>${text}</button>`)
+            .map(([text, run]) => button(text, (e) => chosen(e, run), { look: '' }))
         : nothing,
       pop,
     );
@@ -247,14 +258,14 @@ export function menu(label, items) {
     }
   };
   // At once: the toggle event may come after the next key.
-  const press = (event) => {
+  const openOrClose = (event) => {
     const box = event.currentTarget.parentNode;
     event.preventDefault();
     box.open = !box.open;
     draw({ currentTarget: box });
   };
   return html`<details class="menu" @toggle=${draw} @focusout=${away} @keydown=${key}>
-    <summary class="ic" aria-label=${label} @click=${press}></summary>
+    <summary class="ic" aria-label=${label} @click=${openOrClose}></summary>
     <div class="pop at"></div>
   </details>`;
 }

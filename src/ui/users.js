@@ -1,5 +1,6 @@
 // Users of the embedded identity service, their roles and their passwords.
 import { IDENTITY, call, changeIdentity, frozen } from './api.js';
+import { button, formFor, smallButton, submitButton } from './button.js';
 import { ask, attempt, doneButton, ifStopped, open, workIn } from './dialog.js';
 import { directory, projectName, readDirectory } from './directory.js';
 import { Failure, ifTaken, reworded } from './failure.js';
@@ -7,7 +8,7 @@ import { logIn } from './login.js';
 import { place, searchFor } from './place.js';
 import { hasAdminRole, onForget, session } from './session.js';
 import {
-  bones, html, labelled, menu, note, nothing, notify, options, problem, say, smallButton, update,
+  bones, html, labelled, menu, note, nothing, notify, options, problem, say, update,
 } from './ui.js';
 import { count } from './words.js';
 import { every, optional } from './work.js';
@@ -103,17 +104,15 @@ const ROLES_HINT = html`<p class="mut">A reader sees the project’s images, and
 function roles(user) {
   const form = { error: null };
   const fields = grantFields(); // made once, so that a refresh leaves the choice alone
-  const submit = (event) => {
-    const typed = Object.fromEntries(new FormData(event.target));
-    event.preventDefault();
+  const submit = (typed) => {
     const undone = `The role was not granted to ${user.name}, because you canceled.`;
-    workIn(form, (signal) => grant(user, typed, signal).catch(ifStopped(undone)).finally(refresh));
+    return workIn(form, (signal) => grant(user, typed, signal).catch(ifStopped(undone)).finally(refresh));
   };
   const revoke = (g) => smallButton('Revoke…', () => askAbout(LOSSES.revoke, user, g), `Revoke ${grantText(g)}`);
   const row = (g) => html`<div class="item"><span>${grantText(g)}</span>${mayRevoke(g) ? revoke(g) : nothing}</div>`;
   open(
     (close) => html`<header><h1>Roles of ${user.name}</h1></header>
-      <div class="in">${problem(form.error)}<form class="inline" @submit=${submit}>${fields}<button class="btn pri">Grant</button></form>${ROLES_HINT}${grantsOf(user).map(row)}</div>
+      <div class="in">${problem(form.error)}${formFor(submit, [fields, submitButton('Grant')], 'inline')}${ROLES_HINT}${grantsOf(user).map(row)}</div>
       <footer><span class="sp"></span>${doneButton(form, close)}</footer>`,
     { form },
   );
@@ -200,13 +199,13 @@ const row = (user) => html`<tr>
   <th scope="row"><b title=${user.name}>${fullName(user)}</b></th>
   <td><span class=${`st ${user.enabled ? 'ok' : 'off'}`}>${user.enabled ? 'Enabled' : 'Disabled'}</span></td>
   <td class="text">${grantsOf(user).map((g) => html`<span class="tag">${grantText(g)}</span>`)}</td>
-  <td class="act">${frozen() ? nothing : html`<span class="acts"><button class="btn sm" aria-label=${`Roles of ${user.name}`} @click=${() => roles(user)}>Roles…</button>${menu(`Actions for ${user.name}`, () => actions(user))}</span>`}</td>
+  <td class="act">${frozen() ? nothing : html`<span class="acts">${smallButton('Roles…', () => roles(user), `Roles of ${user.name}`)}${menu(`Actions for ${user.name}`, () => actions(user))}</span>`}</td>
 </tr>`;
 
 export function view() {
   const { q = '' } = place.params;
   const found = now.users?.filter((u) => u.name.toLowerCase().includes(q.trim().toLowerCase()));
-  return html`<div class="hd"><h1>Users</h1><span class="sp"></span>${found && !frozen() ? html`<button class="btn pri" @click=${create}>New user</button>` : nothing}</div>
+  return html`<div class="hd"><h1>Users</h1><span class="sp"></span>${found && !frozen() ? button('New user', create, { look: 'btn pri' }) : nothing}</div>
     ${now.error?.status || !found ? problem(now.error, refresh) : nothing}
     <div class="flt"><label class="find"><input type="search" aria-label="Search users" placeholder="Name" .value=${q} @input=${searchFor} /></label></div>
     <div class="wrap"><table class="stack">

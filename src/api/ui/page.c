@@ -57,7 +57,9 @@ static void set_guards(struct api_req *r)
     buf_append_str(
         &policy, "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; "
                  "worker-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'; "
-                 "connect-src 'self'");
+                 "frame-src 'self'"); /* a download from another host begins in a frame */
+    api_sites_text(r, &policy);
+    buf_append_str(&policy, "; connect-src 'self'");
     api_sites_text(r, &policy);
     buf_append(&policy, "", 1);
     http_set_header(r->http, "Content-Security-Policy",

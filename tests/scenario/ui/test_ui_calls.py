@@ -27,6 +27,8 @@ def check_page(cluster, results):
     urls = [h["api_url"] for h in cluster.hosts()]
     results.check("the policy allows nothing else", policy.startswith("default-src 'none'; script-src 'self'; style-src 'self'") and "unsafe" not in policy, policy)
     results.equal("and requests to the cluster's hosts alone", policy.split("connect-src ")[1].split(), ["'self'", *urls])
+    frames = policy.split("frame-src ")[1].split(";")[0].split()
+    results.equal("and frames, in which downloads begin, from these alone", frames, ["'self'", *urls])
     results.equal("other guards", [page.headers[k] for k in ("X-Content-Type-Options", "Referrer-Policy")], ["nosniff", "no-referrer"])
     again = get(cluster, "/ui/", {**BROWSER, "If-None-Match": page.headers["ETag"]})
     results.equal("an unchanged page is not sent again", (again.status, again.data), (304, b""))

@@ -5,21 +5,25 @@
 // - right: its name in a policy file, or `admin` for administrators; `reads` if it works without a quorum;
 // - fits(image): whether the image's state allows it, and `needs` says that in words;
 // - either open(image, or the selection, then) for a dialog of its own,
-// - or call(image, values, signal), `done` for the report, and question(images). One image may need no question.
-//   If the question depends on other images, look(images) reads them first, and its result is the second argument.
+// - or call(image, values, options of its request), `done` for the report, and question(images). One image may need
+//   no question. If the question depends on other images, look(images) reads them, and is its second argument.
+//   The options carry the condition that the image is as the question has shown it, or in the keys of `shows`.
+//   sets(values) has the fields that the call sets, and follows(image, values, signal) is what comes after it.
 // The panel has a button for those with `button`. It shows those with `apart` beside the facts that they change.
-import { call, frozen, readList, setField } from './api.js';
-import { askToChange, changeAll, itOrThem, leftOut, what } from './batch.js';
+import { call, frozen, setField } from './api.js';
+import { askToChange, itOrThem, leftOut, what } from './batch.js';
+import { hiddenVersionsOf, narrowVersions } from './closing.js';
 import { attempt } from './dialog.js';
-import { Failure } from './failure.js';
 import { FORMATS, ambiguousNames } from './fields.js';
-import { conditionOf, hasData, isDeleted, kindOf, nameOf, now, ownerOf } from './list.js';
-import { checkUnchanged, previewOf } from './preview.js';
+import { versionMark, publishedAt } from './history.js';
+import { conditionOf, hasData, isDeleted, kindOf, nameOf, now, ownerOf, readNamed, warnOfSecondMatch } from './list.js';
+import { otherVersions, previewOf, remarkOn } from './preview.js';
 import { may, mayAny, mayBe } from './rights.js';
-import { holderOf, isAdmin, session } from './session.js';
-import { html, note, nothing } from './ui.js';
-import { count, dayAndHour } from './words.js';
-import { each, throwIfStopped } from './work.js';
+import { isAdmin, session } from './session.js';
+import { KNOWN_BY } from './shown.js';
+import { html, note, notify } from './ui.js';
+import { count } from './words.js';
+import { each } from './work.js';
 
 const fromModule =
   (load, name) =>
@@ -28,11 +32,15 @@ const fromModule =
 const deletion = (name) => fromModule(() => import('./deletion.js'), name);
 const sharing = (name) => fromModule(() => import('./share.js'), name);
 const storage = (name) => fromModule(() => import('./storage.js'), name);
+const versions = (name) => fromModule(() => import('./versions.js'), name);
 
 const isActive = (image) => image.status === 'active';
 const isPresent = (image) => !isDeleted(image);
-const setting = (key, value) => (image, values, signal) => setField(image.id, key, value, signal);
-const posting = (pathOf, ms) => (image, values, signal) => call('POST', pathOf(image.id), { signal, ms });
+const setting = (key, value) => ({
+  sets: () => ({ [key]: value }),
+  call: (image, values, options) => setField(image.id, key, value, options),
+});
+const posting = (pathOf) => (image, values, options) => call('POST', pathOf(image.id), options);
 const forSeveral = (verb, text) => (images) =>
   images.length > 1 && { title: `${verb} ${what(images)}?`, text, yes: verb };
 
@@ -51,11 +59,12 @@ const answering = (yes, status, outcome) => ({
   fits: (image) => isPresent(image) && ![undefined, status].includes(answerTo(image)),
   question: ([image]) => ({
     title: `${yes} the image`,
-    text: `${nameOf(image)} of project ${ownerOf(image)} ${outcome}`,
+    text: `${nameOf(image)} of project ${ownerOf(image)} ${outcome(image.os_hidden ? 'list “Hidden”' : 'list')}`,
     yes,
   }),
-  call: ({ id }, values, signal) =>
-    call('PUT', `/v2/images/${id}/members/${session.project.id}`, { body: { status }, signal }),
+  shows: KNOWN_BY,
+  call: ({ id }, values, options) =>
+    call('PUT', `/v2/images/${id}/members/${session.project.id}`, { ...options, body: { status } }),
   done: `${yes.toLowerCase().replace(/e$/, '')}ed`,
 });
 
@@ -67,32 +76,45 @@ export const audiences = {
 };
 
 /** If the images differ, nothing is chosen at first. Otherwise a stray Enter would give all the visibility of one. */
-function visibilityQuestion(images) {
+function visibilityQuestion(images, hidden) {
   const choice = ([value, words]) =>
     html`<p><label><input type="radio" name="wanted" value=${value} required
       ?checked=${images.every((i) => i.visibility === value)} />
       ${words}${value === 'shared' ? ', or chose earlier' : ''}</label></p>`;
-  const fields = () =>
-    Object.entries(audiences)
-      .filter(([value]) => mayBe(value, images))
-      .map(choice);
-  return { title: `Who may use ${what(images)}?`, fields, yes: 'Change', listsOne: true };
+  const closes = 'A narrower choice also closes these hidden versions, and a wider one does not open them.';
+  const others = remarkOn(hidden, closes, 'Hidden versions');
+  const isOpen = (version) => version.visibility !== 'private';
+  const stay = images[0].os_hidden && only(images, (some) => `This does not close ${some} of the name.`, isOpen);
+  const choices = () => Object.entries(audiences).filter(([value]) => mayBe(value, images));
+  const fields = () => choices().map(choice);
+  return { title: `Who may use ${what(images)}?`, fields, yes: 'Change', beneath: stay || (() => others) };
 }
 
-/** Versions share their name, and some their minute. */
-export const versionOf = (image) => `${dayAndHour(image.created_at)}, …${image.id.slice(-8)}`;
+/** For a change of one version alone: the view of the others that it leaves as they are. */
+const only = (images, sentence, fits) => images.length === 1 && otherVersions(images[0], sentence, fits);
+
+/** The hosts bring a version back hidden if its name has gone on without it. */
+async function undelete({ id, os_hidden: wasHidden }, values, options) {
+  const image = await call('POST', `/v1/deleted-images/${id}/undelete`, { ...options, ms: 20000 });
+  if (image.os_hidden && !wasHidden) {
+    notify(`${nameOf(image)} is back among the hidden images, because another version of it is listed.`);
+  }
+  await warnOfSecondMatch(image);
+}
+
+/** Only the panel knows the other versions. */
+const mayHaveEarlier = ({ id }) =>
+  now.opened.id !== id || now.opened.versions.some((v) => versionMark(v) === 'earlier');
 
 const hasListedRival = ({ id }) => now.opened.id === id && now.opened.versions.some((v) => v.id !== id && !v.os_hidden);
 
 /** The names that would fit several listed images of one owner. Nova's snapshots and backups may well share theirs. */
 async function namesInConflict(hidden) {
-  const images = hidden.filter((image) => image.name && image.owner && kindOf(image) === 'images');
-  const name = images.length === 1 ? `&name=eq:${encodeURIComponent(images[0].name)}` : '';
-  const listedOf = (owner) =>
-    readList(`/v2/images?limit=1000&visibility=all&owner=${encodeURIComponent(owner)}${name}`, 'images');
-  const lists = await each([...new Set(images.map((image) => image.owner))], listedOf);
-  const listed = lists.flatMap(({ items }) => items);
-  return ambiguousNames(images, listed);
+  const images = hidden.filter((image) => image.name && kindOf(image) === 'images');
+  const name = images.length === 1 ? images[0].name : undefined;
+  const owners = [...new Set(images.map((image) => image.owner))];
+  const lists = await each(owners, (owner) => readNamed({ owner, name }, false));
+  return ambiguousNames(images, lists.flat());
 }
 
 function unhideQuestion(images, names) {
@@ -104,9 +126,6 @@ function unhideQuestion(images, names) {
   const fields = () => html`${note(warning)}<p>To go back to an old version, use “Make current version…” instead.</p>`;
   return { title: `Unhide ${what(images)}?`, fields, yes: 'Unhide', bad: true };
 }
-
-const ifOldHost = (error) =>
-  Promise.reject(error.reason === 'unknown_request' ? new Failure('This needs all hosts to be upgraded.') : error);
 
 export const ACTIONS = {
   download: {
@@ -133,8 +152,8 @@ export const ACTIONS = {
     fits: (image) => image.status === 'queued' && conditionOf(image) === 'killed',
     open: fromModule(() => import('./add.js'), 'retryImport'),
   },
-  accept: { ...answering('Accept', 'accepted', 'will be in your list, and VMs can start from it.'), button: true },
-  decline: answering('Decline', 'rejected', 'will not be in your list. You can accept it later, under “Declined”.'),
+  accept: { ...answering('Accept', 'accepted', (list) => `will be in your ${list}, for VMs to use.`), button: true },
+  decline: answering('Decline', 'rejected', (list) => `will not be in your ${list}. It stays under “Declined”.`),
   share: { label: 'Share…', button: true, right: 'add_member', fits: isPresent, open: sharing('share') },
   edit: {
     label: 'Edit…',
@@ -146,7 +165,7 @@ export const ACTIONS = {
   copy: {
     label: 'Make a copy…',
     right: 'download_image',
-    fits: (image) => isActive(image) && image.size > 0 && may('add_image') && may('upload_image'),
+    fits: (image) => isActive(image) && image.size > 0 && now.copies && may('add_image') && may('upload_image'),
     open: fromModule(() => import('./copy.js'), 'copyImage'),
   },
   visibility: {
@@ -154,12 +173,14 @@ export const ACTIONS = {
     many: 'button',
     right: 'modify_image',
     fits: isPresent,
+    look: async (images) => (await hiddenVersionsOf(images)).filter((image) => image.visibility !== 'private'),
     question: visibilityQuestion,
     done: 'changed',
-    call: async (image, { wanted }, signal) => {
-      await checkUnchanged(image, { visibility: wanted });
-      await setField(image.id, 'visibility', wanted, signal);
-    },
+    sets: ({ wanted }) => ({ visibility: wanted }),
+    call: (image, { wanted }, options) => setField(image.id, 'visibility', wanted, options),
+    // A selection may have thousands of images without any versions.
+    follows: (image, { wanted, found, alone }, signal) =>
+      (alone || found.some(({ name }) => name === image.name)) && narrowVersions(image, wanted, signal),
   },
   owner: {
     label: 'Change owner…',
@@ -181,6 +202,7 @@ export const ACTIONS = {
         `No new VM can start from ${itOrThem(images)}, and nobody but administrators can download the data. ` +
         `Running VMs are not affected. You can reactivate ${itOrThem(images)} at any time.`,
       yes: 'Deactivate',
+      beneath: only(images, (some) => `The name keeps ${some} active, as a rollback needs.`, isActive),
     }),
     call: posting((id) => `/v2/images/${id}/actions/deactivate`),
   },
@@ -202,7 +224,7 @@ export const ACTIONS = {
     done: 'protected',
     fits: (image) => isPresent(image) && !image.protected,
     question: forSeveral('Protect', 'Nobody can delete them until the protection is removed.'),
-    call: setting('protected', true),
+    ...setting('protected', true),
   },
   unprotect: {
     label: 'Remove protection',
@@ -212,7 +234,7 @@ export const ACTIONS = {
     done: 'unprotected',
     fits: (image) => isPresent(image) && image.protected,
     question: forSeveral('Unprotect', 'They can then be deleted.'),
-    call: setting('protected', false),
+    ...setting('protected', false),
   },
   hide: {
     label: 'Hide',
@@ -222,7 +244,7 @@ export const ACTIONS = {
     done: 'hidden',
     fits: (image) => isPresent(image) && !image.os_hidden,
     question: forSeveral('Hide', 'Lists leave them out, for all projects. They can still be used by their IDs.'),
-    call: setting('os_hidden', true),
+    ...setting('os_hidden', true),
   },
   unhide: {
     label: 'Unhide',
@@ -233,27 +255,21 @@ export const ACTIONS = {
     fits: (image) => isPresent(image) && image.os_hidden,
     look: namesInConflict,
     question: unhideQuestion,
-    call: setting('os_hidden', false),
+    ...setting('os_hidden', false),
   },
   replace: {
     label: 'Make current version…',
     right: 'modify_image',
-    done: 'made current',
     fits: (image) =>
       isActive(image) && !!image.name && kindOf(image) === 'images' && (image.os_hidden || hasListedRival(image)),
-    question: ([image]) => ({
-      title: `Make this the current ${nameOf(image)}?`,
-      text:
-        `The version of ${versionOf(image)} will be listed, ` +
-        'and its project’s other images of that name will be hidden. ' +
-        'They keep their IDs, and their members get this one.',
-      yes: 'Make current',
-    }),
-    call: async (image, values, signal) => {
-      await checkUnchanged(image); // under another name or owner, it would hide other images
-      await call('POST', `/v1/images/${image.id}/replace`, { signal }).catch(ifOldHost);
-    },
-    alsoChanges: () => now.opened.versions.map(({ id }) => id),
+    open: versions('makeCurrent'),
+  },
+  rollback: {
+    label: 'Roll back…',
+    button: true,
+    right: 'modify_image',
+    fits: (image) => hasData(image) && !image.os_hidden && !!publishedAt(image) && mayHaveEarlier(image),
+    open: versions('rollBack'),
   },
   // The host checks the data before it accepts the format.
   format: {
@@ -262,8 +278,8 @@ export const ACTIONS = {
     right: 'modify_image',
     done: 'corrected',
     fits: (image) => isPresent(image) && FORMATS.includes(image.tessera_data_is),
-    call: ({ id, tessera_data_is: format }) =>
-      call('PUT', `/v1/images/${id}/format`, { body: { disk_format: format }, ms: 600000 }),
+    call: ({ id, tessera_data_is: format }, values, options) =>
+      call('PUT', `/v1/images/${id}/format`, { ...options, body: { disk_format: format }, ms: 600000 }),
   },
   inspect: { label: 'Inspect…', admin: true, fits: hasData, open: storage('inspectImage') },
   verify: { label: 'Verify replicas…', admin: true, fits: hasData, open: storage('verify') },
@@ -274,8 +290,8 @@ export const ACTIONS = {
     right: 'delete_image',
     fits: isDeleted,
     done: 'undeleted',
-    question: forSeveral('Undelete', 'Whoever could use them before can use them again.'),
-    call: posting((id) => `/v1/deleted-images/${id}/undelete`, 20000),
+    question: forSeveral('Undelete', 'They can be used again. One comes back hidden if a later version is listed.'),
+    call: undelete,
   },
   purge: { label: 'Purge…', many: 'button', right: 'delete_image', fits: isDeleted, open: deletion('purge') },
   delete: {
@@ -299,21 +315,20 @@ export function isOffered(action, images) {
   return fitting.length > 0 && isAllowed(action, fitting);
 }
 
-async function askOrChange(action, selected, then) {
-  const images = selected.filter(action.fits);
+function askOrChange(action, selected, then) {
   const unfit = selected.filter((image) => !action.fits(image));
   const why = `${count(unfit.length, 'image is', 'images are')} left out: this is only for those ${action.needs}.`;
-  const holder = holderOf(session);
-  const found = action.look && (await action.look(images));
-  throwIfStopped({ aborted: holder !== holderOf(session) });
-  const question = action.question?.(images, found);
-  if (!question) {
-    return changeAll(action, images).then(then);
-  }
-  const preview = images.length > 1 || question.listsOne ? previewOf(images) : nothing;
   const remark = leftOut(unfit, why);
-  const text = () => html`${remark}${question.fields?.() ?? html`<p>${question.text}</p>`}${preview}`;
-  return askToChange(action, images, { ...question, text }, then);
+  const question = (images, found, again) => {
+    // What is left of a selection may be one image, which needed no question before it changed.
+    const plain = again && { title: `${action.label}: ${what(images)}?`, yes: action.label };
+    const words = action.question?.(images, found) || plain;
+    const preview = words && previewOf(images);
+    const fields = () => words.fields?.() ?? html`<p>${words.text}</p>`;
+    const text = () => html`${remark}${fields()}${preview}${words.beneath ? words.beneath() : ''}`;
+    return words && { ...words, text };
+  };
+  return askToChange({ ...action, question }, selected.filter(action.fits), then);
 }
 
 /** `target` is an image, or an array for a selection. then() follows if all has succeeded. */

@@ -40,6 +40,7 @@ const loadAll = () =>
     import('./image.js'),
     import('./share.js'),
     import('./storage.js'),
+    import('./versions.js'),
   ].forEach((loading) => optional(loading));
 
 // ---- colours ----------------------------------------------------------------------------------

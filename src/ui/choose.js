@@ -28,8 +28,8 @@ export const isUnknownId = (text) => looksLikeId(text) && !directory.projects.ha
 const UNKNOWN = 'This ID is unknown here, so the page cannot check that such a project exists. Compare it again.';
 
 /**
- * Returns {field(), warning(), id()} for a control with that name. The names of projects are read meanwhile, and
- * id() waits for them. The suggestions leave out `except`.
+ * Returns {field(), warning(), id(), cleared()} for a control with that name. The names of projects are read
+ * meanwhile, and id() waits for them. The suggestions leave out `except`.
  */
 export function projectChooser(name, except = '') {
   let [typed, known] = ['', false];
@@ -43,6 +43,7 @@ export function projectChooser(name, except = '') {
       <datalist id="projects">${suggestions().map((p) => html`<option value=${p.label}></option>`)}</datalist>`,
     warning: () =>
       known && isUnknownId(typed) ? html`<div class="note" role="status"><p>${UNKNOWN}</p></div>` : nothing,
+    cleared: () => (typed = ''),
     id: async (text) => (await reading, projectId(text)),
   };
 }

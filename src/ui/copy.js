@@ -3,7 +3,9 @@ import { nameField, visibilityField } from './add.js';
 import { call } from './api.js';
 import { ask } from './dialog.js';
 import { copiedProperties } from './fields.js';
-import { nameOf } from './list.js';
+import { nameOf, warnOfSecondMatch } from './list.js';
+import { whichVersion } from './preview.js';
+import { session } from './session.js';
 import { html, note, nothing, notify } from './ui.js';
 import { startImport } from './upload.js';
 import { each } from './work.js';
@@ -31,7 +33,7 @@ export function copyImage(original) {
   const depends = `What ${references.join(' and ')} names is not copied, so the copy still depends on it.`;
   ask({
     title: `Copy ${nameOf(original)}`,
-    text: () => html`<p>The copy belongs to your project, and counts toward its quota.
+    text: () => html`${whichVersion(original)}<p>The copy belongs to your project, and counts toward its quota.
         It has the original’s data and properties, except those that tie a snapshot to its server.</p>
       ${references.length ? note(depends) : nothing}${nameField(form)}${visibilityField(form)}`,
     yes: 'Make the copy',
@@ -50,6 +52,7 @@ export function copyImage(original) {
       const properties = copiedProperties(original).filter(([name]) => !lacking.includes(name));
       const method = { name: 'web-download', uri: `tessera:///${id}` };
       await startImport({ fields: { ...Object.fromEntries(properties), ...own }, method }, signal);
+      await warnOfSecondMatch({ name: own.name, owner: session.project?.id });
       if (lacking.length) {
         notify(`The copy lacks these properties, because you may not create them: ${lacking.join(', ')}.`);
       }

@@ -5,7 +5,7 @@ import { show } from './dialog.js';
 import { Failure } from './failure.js';
 import { forget, hasData, isDeleted, isShelved, isVolumeSnapshot, now, readDelay } from './list.js';
 import { linkTo, place, replacePlace } from './place.js';
-import { checkUnchanged, previewOf } from './preview.js';
+import { otherVersions, previewOf } from './preview.js';
 import { filter } from './search.js';
 import { isAdmin } from './session.js';
 import { html, note, nothing, update } from './ui.js';
@@ -70,10 +70,10 @@ const SPARED = [
   },
 ];
 
-/** Makes an action of question(images, remark, then). Of a selection, it leaves out what is spared. */
-const sparing = (question) => (target, then) => {
+/** Opens the question(images, remark) of an action. Of a selection, it leaves out what is spared. */
+const sparing = (action, question) => (target, then) => {
   if (!Array.isArray(target)) {
-    return question([target], serverWarning(target), then);
+    return askToChange({ ...action, question: (images) => question(images, serverWarning(images[0])) }, [target], then);
   }
   const ruleFor = (image) => SPARED.find((rule) => rule.fits(image));
   const images = target.filter((i) => !ruleFor(i));
@@ -81,7 +81,8 @@ const sparing = (question) => (target, then) => {
     const spared = target.filter((i) => ruleFor(i) === rule);
     return leftOut(spared, rule.why(spared.length));
   });
-  return images.length ? question(images, remark, then) : show('Nothing to delete', () => remark);
+  const spares = { ...action, fits: (image) => !ruleFor(image), question: (some) => question(some, remark) };
+  return images.length ? askToChange(spares, images, then) : show('Nothing to delete', () => remark);
 };
 
 function afterDeletion(gone) {
@@ -94,16 +95,14 @@ function afterDeletion(gone) {
 const DELETE = {
   done: 'deleted',
   after: afterDeletion,
-  call: async (image, values, signal) => {
-    await checkUnchanged(image);
-    await call('DELETE', `/v2/images/${image.id}`, { signal });
-  },
+  fits: (image) => !image.protected,
+  call: (image, values, options) => call('DELETE', `/v2/images/${image.id}`, options),
 };
 
 const PURGE = {
   done: 'purged',
   after: afterDeletion,
-  call: (image, values, signal) => call('DELETE', `/v1/deleted-images/${image.id}`, { signal }),
+  call: (image, values, options) => call('DELETE', `/v1/deleted-images/${image.id}`, options),
 };
 
 /** The question has promised that the images can be undeleted for so long. */
@@ -127,20 +126,26 @@ function fateOf(images, kept, delay) {
   return `You can undelete ${which} for ${span(delay)}. Until then, no new VM can start from ${it}.${rest}`;
 }
 
-export const remove = sparing((images, remark, then) => {
+/** Deleting the listed version lists no other one. */
+function versionsThatStay([image, ...others]) {
+  const unlisted = image.os_hidden ? '' : ' No hidden one takes its place. To go back, use “Roll back…” instead.';
+  return others.length ? () => nothing : otherVersions(image, (some) => `The name keeps ${some}.${unlisted}`);
+}
+
+export const remove = sparing(DELETE, (images, remark) => {
   const delay = now.deleteDelay;
   const kept = delay > 0 ? images.filter(hasData) : [];
-  const [freed, preview] = [freedSpace(images, kept.length > 0), previewOf(images)];
+  const [freed, preview, stay] = [freedSpace(images, kept.length > 0), previewOf(images), versionsThatStay(images)];
   const vms = images.some(isShelved) ? '' : 'VMs keep running, but cannot be rebuilt or rescued from a deleted image.';
   const text = () =>
-    html`${remark}<p>${fateOf(images, kept, delay)} ${vms}</p>${novaNotAsked(images)}${freed()}${preview}`;
+    html`${remark}<p>${fateOf(images, kept, delay)} ${vms}</p>${novaNotAsked(images)}${freed()}${preview}${stay()}`;
   const first = () => kept.length && checkDelay(delay);
-  askToChange(DELETE, images, { title: `Delete ${what(images)}?`, text, yes: 'Delete', bad: true, first }, then);
+  return { title: `Delete ${what(images)}?`, text, yes: 'Delete', bad: true, first };
 });
 
-export const purge = sparing((images, remark, then) => {
+export const purge = sparing(PURGE, (images, remark) => {
   const [freed, preview] = [freedSpace(images, false), previewOf(images)];
   const text = () => html`${remark}<p>The data is lost on all hosts, and can no longer be undeleted.</p>
     ${novaNotAsked(images)}${freed()}${preview}`;
-  askToChange(PURGE, images, { title: `Purge ${what(images)}?`, text, yes: 'Purge', bad: true }, then);
+  return { title: `Purge ${what(images)}?`, text, yes: 'Purge', bad: true };
 });

@@ -122,10 +122,12 @@ export async function workIn(form, work, shown) {
  * A question whose answer does something: stays open, with the reason, when that fails. With `bad` the answer
  * destroys something, so the focus is on the other one: a stray Enter changes nothing. run(values, signal) gets the
  * values of the fields in `text` by their names. Unless ready() is true, the answer cannot be given. With `fill`,
- * the first field gets the focus.
+ * the first field gets the focus. The caller may change `question` to ask again.
  */
-export function ask({ title, text, yes, no = 'Cancel', bad = false, run, ready = () => true, form = {}, fill }) {
+export function ask(question) {
+  const { run, form = {}, fill } = question;
   const draw = (close) => {
+    const { title, text, yes, no = 'Cancel', bad = false, ready = () => true } = question;
     const go = async (values) => {
       if (await workIn(form, (signal) => run(values, signal))) {
         close();

@@ -1,13 +1,15 @@
 // The editor of an image's name, tags, minimums and properties.
 //
 // The dialog may stay open for hours, while a pipeline changes the image. So it sends only what the user has changed.
-import { call, patch } from './api.js';
+import { patch } from './api.js';
 import { button, formFor, smallButton, submitButton } from './button.js';
-import { ifStopped, open, workIn } from './dialog.js';
+import { open, workIn } from './dialog.js';
 import { Failure } from './failure.js';
 import { asText, isReserved, propertiesOf } from './fields.js';
-import { nameOf, reread } from './list.js';
+import { nameOf, reread, warnOfSecondMatch } from './list.js';
 import { novaWarnings } from './nova.js';
+import { whichVersion } from './preview.js';
+import { afterLook, differenceOf, expecting } from './shown.js';
 import { breakable, html, labelled, problem, say, update } from './ui.js';
 
 // ---- texts of several lines -------------------------------------------------------------------
@@ -61,19 +63,39 @@ function fieldChanges(image, present, form) {
   ];
 }
 
-/** A patch can remove a tag only by its place, which others may shift. But browsers take the tags . and .. in a URL for folders. */
-async function removeTag(id, tag, signal) {
-  if (!['.', '..'].includes(tag)) {
-    await call('DELETE', `/v2/images/${id}/tags/${encodeURIComponent(tag)}`, { signal }).catch(async (error) => {
-      // The tag may be gone already, which is as wanted. If it is the image that is gone, this throws.
-      await (error.status === 404 ? call('GET', `/v2/images/${id}`) : Promise.reject(error));
-    });
-    return;
+/** A patch removes a tag by its place, so these hold only while the tags are as in `present`. */
+function tagOperations(image, present, form) {
+  const { added, removed } = tagChanges(image.tags, form.tags);
+  const removals = present.tags.flatMap((tag, place) => (removed.includes(tag) ? [{ op: 'remove', path: `/tags/${place}` }] : []));
+  return [...removals.reverse(), ...added.filter((tag) => !present.tags.includes(tag)).map((value) => ({ op: 'add', path: '/tags/-', value }))];
+}
+
+const keyOf = ({ path }) => path.slice(1).replaceAll('~1', '/').replaceAll('~0', '~');
+
+/** Asks before it overwrites what somebody else has written. `form.shown` is what the user has been told. */
+function refuseOverwriting(form, present, keys, operations) {
+  const wanted = Object.fromEntries(operations.map((operation) => [keyOf(operation), operation.value]));
+  const difference = differenceOf(form.shown, present, keys, wanted);
+  if (difference) {
+    const { key } = difference;
+    form.shown = { ...form.shown, [key]: present[key] };
+    const message = `Somebody else has changed ${key} to “${asText(present[key]).slice(0, 200)}” meanwhile, so nothing was saved.`;
+    throw Object.assign(difference, { message: key === 'os_hidden' ? difference.message : message, help: 'Press Save again to save your changes all the same.' });
   }
-  const place = (await call('GET', `/v2/images/${id}`)).tags.indexOf(tag);
-  if (place >= 0) {
-    await patch(id, [{ op: 'remove', path: `/tags/${place}` }], signal);
+}
+
+/** Sends all changes as one patch. Returns the new record, or nothing if there is nothing to send. */
+function send(image, present, form, signal) {
+  const [fields, tags] = [fieldChanges(image, present, form), tagOperations(image, present, form)];
+  const written = fields.map(keyOf).filter((key) => Object.hasOwn(present, key));
+  // Renaming the listed version takes the name from its users.
+  const keys = ['owner', ...(written.includes('name') ? ['os_hidden'] : []), ...written];
+  if (!fields.length && !tags.length) {
+    return null;
   }
+  refuseOverwriting(form, present, keys, fields);
+  const headers = expecting(present, tags.some(({ op }) => op === 'remove') ? ['tags', ...keys] : keys);
+  return patch(image.id, [...fields, ...tags], signal, headers);
 }
 
 /** Returns whether it has sent anything. After a failure it can be called again. */
@@ -91,20 +113,11 @@ async function save(image, form, signal) {
   if (form.name !== (image.name ?? '') && form.name && !form.name.trim()) {
     throw new Failure('The name has only spaces.');
   }
-  const present = await call('GET', `/v2/images/${image.id}`);
-  const { added, removed } = tagChanges(image.tags, form.tags);
-  const operations = [...fieldChanges(image, present, form), ...added.map((value) => ({ op: 'add', path: '/tags/-', value }))];
-  const send = () => patch(image.id, operations, signal);
-  // The patch goes first, so that a refusal changes nothing. But at the limit of tags, a new one needs the place of an old one.
-  const lacksRoom = operations.length && (await send().then(() => false, (error) => (error.status === 413 && added.length && removed.length) || Promise.reject(error)));
-  const stopped = ifStopped(`Stopped: the changes of ${nameOf(image)} may be saved only in part. Look at its tags.`);
-  for (const tag of removed) {
-    await removeTag(image.id, tag, signal).catch(stopped);
+  const saved = await afterLook(image, (present) => send(image, present, form, signal));
+  if (saved && saved.name !== form.shown.name) {
+    await warnOfSecondMatch(saved);
   }
-  if (lacksRoom) {
-    await send().catch(stopped);
-  }
-  return operations.length + removed.length > 0;
+  return !!saved;
 }
 
 // ---- the dialog -------------------------------------------------------------------------------
@@ -126,7 +139,7 @@ function nameField(original, form) {
 }
 
 export function edit(image) {
-  const form = { name: image.name ?? '', min_disk: image.min_disk, min_ram: image.min_ram, tags: image.tags.join(', '), rows: propertiesOf(image).map(([key, value]) => rowOf(key, asText(value))), error: null };
+  const form = { shown: image, name: image.name ?? '', min_disk: image.min_disk, min_ram: image.min_ram, tags: image.tags.join(', '), rows: propertiesOf(image).map(([key, value]) => rowOf(key, asText(value))), error: null };
   const warnings = novaWarnings();
   const minimum = (label, key) => labelled(label, html`<input type="number" min="0" max="2147483647" placeholder="None" .value=${form[key] || ''} @input=${(e) => (form[key] = e.target.value)} />`);
   open((close) => {
@@ -138,7 +151,7 @@ export function edit(image) {
     };
     return formFor(submit, html`<header><h1>Edit ${breakable(nameOf(image))}</h1></header>
       <div class="in">
-        ${problem(form.error)}
+        ${problem(form.error)}${whichVersion(form.shown)}
         ${labelled('Name', nameField(image.name ?? '', form))}
         ${labelled('Tags', html`<input .value=${form.tags} @input=${(e) => (form.tags = e.target.value)} />`, 'Separated by commas')}
         <div class="row">${minimum('Minimum disk, GiB', 'min_disk')}${minimum('Minimum RAM, MiB', 'min_ram')}</div>

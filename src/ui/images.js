@@ -5,6 +5,7 @@ import { button, onPress, smallButton } from './button.js';
 import { attempt } from './dialog.js';
 import { projectName } from './directory.js';
 import { imagesInRows, listRows, toggleGroup } from './groups.js';
+import { buildOf, endOfId, isVersion, versionMark } from './history.js';
 import {
   conditionOf, dateOf, isDeleted, isShelved, kindOf, nameOf, nounOf, now, openImage, ownerOf, refresh, searchAll,
   totalSize,
@@ -13,7 +14,7 @@ import { linkTo, navigate, onPlace, place, searchFor } from './place.js';
 import { uploads } from './progress.js';
 import { may, memberCount } from './rights.js';
 import {
-  NO_FILTER, about, filter, filtered, followFilter, found, foundElsewhere, marked, order, sums,
+  NO_FILTER, about, filter, filtered, followFilter, found, foundElsewhere, hasNamesake, marked, order, sums,
 } from './search.js';
 import { isAdmin, session } from './session.js';
 import { health, lacking, places } from './status.js';
@@ -154,7 +155,7 @@ function markedBar() {
 function offerNote(image) {
   const id = ownerOf(image) === image.owner ? nothing : html`<span class="mut">(${image.owner})</span> `;
   const answers = entriesFor(image, (action) => [ACTIONS.accept, ACTIONS.decline].includes(action));
-  const text = html`Project <b dir="auto">${ownerOf(image)}</b> ${id}shares <b>${nameOf(image)}</b> with you.`;
+  const text = html`Project <b dir="auto">${ownerOf(image)}</b> ${id}shares <b>${nameOf(image)}</b> with you.${image.os_hidden ? ` It is hidden, so it is used by its ID, ${image.id}.` : ''}`;
   return note(text, '', answers.map(([label, run]) => smallButton(label, run)));
 }
 
@@ -250,6 +251,15 @@ function groupRow(group, n) {
   </tr>`;
 }
 
+/** What tells the image from the other versions of its name, or ''. Nova's snapshots and backups have their times. */
+function apartFromOthers(image) {
+  if (kindOf(image) !== 'images' || !(isVersion(image) || hasNamesake(image))) {
+    return '';
+  }
+  const isRival = !image.os_hidden && !isDeleted(image) && hasNamesake(image);
+  return [endOfId(image), isRival ? 'name is not unique' : versionMark(image), buildOf(image)].filter(Boolean).join(', ');
+}
+
 /** A narrow window has no column for the time, and that of deleted images has the deletion. So the time of creation also stands here. */
 function beneathName(image, inGroup) {
   const created = dayAndHour(image.created_at);
@@ -262,10 +272,11 @@ function beneathName(image, inGroup) {
 function row({ image, inGroup }, n) {
   const [word, shape] = isDeleted(image) ? [`Kept until ${day(image.purge_at)}`, 'off kept'] : stateOf(image);
   const name = nameOf(image);
-  const label = inGroup ? `${name} of ${dayAndHour(image.created_at)}` : name;
+  const [apart, beneath] = [apartFromOthers(image), beneathName(image, inGroup)];
+  const label = inGroup ? `${name} of ${dayAndHour(image.created_at)}` : apart && hasNamesake(image) ? `${name}, ${apart}` : name;
   return html`<tr class=${`${image.id === panelId ? 'sel' : ''} ${inGroup ? 'member' : ''}`} aria-rowindex=${n + 2}>
     <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${label}`} .checked=${marked.has(image.id)} @click=${(e) => toggle(image.id, e)} />` : nothing}</td>
-    <th scope="row"><a href=${isDeleted(image) ? nothing : linkTo('images', image.id)} data-id=${image.id} title=${name} aria-label=${label} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${beneathName(image, inGroup)}</small></th>
+    <th scope="row"><a href=${isDeleted(image) ? nothing : linkTo('images', image.id)} data-id=${image.id} title=${name} aria-label=${label} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${apart}${apart && (isDeleted(image) || about(image)) ? ' · ' : ''}${beneath}</small></th>
     <td class="few"><span class=${`st ${shape}`}>${word}</span> ${progress(image)}</td>
     ${isAdmin() ? html`<td class="less cut" title=${projectName(image.owner)}>${projectName(image.owner)}</td>` : nothing}
     <td class="less">${visibilityOf(image)}</td>

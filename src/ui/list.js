@@ -2,10 +2,11 @@
 import { call, lastTask, readList } from './api.js';
 import { learnSharer, projectName, readDirectory } from './directory.js';
 import { inPageWords } from './failure.js';
+import { versionMark, newestFirst } from './history.js';
 import { expireRights, may } from './rights.js';
-import { isAdmin, onForget, session } from './session.js';
+import { onForget, session } from './session.js';
 import { readPlaces } from './status.js';
-import { say, update } from './ui.js';
+import { notify, say, update } from './ui.js';
 import { count } from './words.js';
 import { each, inParts, optional } from './work.js';
 
@@ -33,6 +34,7 @@ const unread = () => ({
   hasDeleted: false,
   sharesBlocks: false,
   moreFaults: false,
+  copies: true, // the hosts can copy an image, as far as is known
 });
 export const now = unread();
 
@@ -233,15 +235,17 @@ async function readChanges(ids) {
   publish({ list: [...new Set([...held.list.filter((id) => !gone.has(id)), ...fresh])] });
 }
 
-/** What other projects share with this one, by its answer. Hosts of 1.1.0 can only list it with the project's own. */
+/**
+ * What other projects share with this one, by its answer. A hidden image is an offer too, unless it is only one of
+ * the versions behind a name that is offered.
+ */
 async function readOffered(answer) {
-  const { items } = await readImages(`visibility=offered&member_status=${answer}`).catch((error) => {
-    if (error.status !== 400) {
-      throw error;
-    }
-    return isAdmin() ? { items: [] } : readImages(`visibility=shared&member_status=${answer}`);
-  });
-  return items.filter((image) => image.owner !== session.project?.id);
+  const read = async (query) => (await readImages(`visibility=offered&member_status=${query}`)).items;
+  const [listed, hidden] = await Promise.all([answer, `${answer}&os_hidden=true`].map(read));
+  const unmarked = hidden.filter((image) => !versionMark(image));
+  const names = unmarked.length ? await read('all') : [];
+  const isAlone = ({ name, owner }) => !name || !names.some((other) => other.name === name && other.owner === owner);
+  return [...listed, ...unmarked.filter(isAlone)].filter((image) => image.owner !== session.project?.id);
 }
 
 async function readOffers() {
@@ -257,11 +261,31 @@ export async function readAbout(image) {
   return about;
 }
 
+/** The listed or the hidden images of that owner, who may be null: those with the name, or all without one. */
+export async function readNamed({ name, owner }, hidden) {
+  const filters = Object.entries({ name: name && `eq:${name}`, owner }).filter(([, value]) => value);
+  const query = filters.map(([key, value]) => `&${key}=${encodeURIComponent(value)}`).join('');
+  const { items } = await readList(`/v2/images?limit=${PAGE}&visibility=all&os_hidden=${hidden}${query}`, 'images');
+  return items.filter((image) => (image.owner ?? null) === (owner ?? null));
+}
+
 /** The owner's images of the same name, listed or hidden, with the newest first. */
-async function readVersions({ name, owner }) {
-  const query = `visibility=all&name=eq:${encodeURIComponent(name)}&owner=${encodeURIComponent(owner)}`;
-  const lists = name && owner ? await each([false, true], (hidden) => readImages(`${query}&os_hidden=${hidden}`)) : [];
-  return lists.flatMap(({ items }) => items).sort((a, b) => (a.created_at + a.id < b.created_at + b.id ? 1 : -1));
+export async function readVersions(image) {
+  const lists = image.name ? await each([false, true], (hidden) => readNamed(image, hidden)) : [];
+  // A switch between the two readings shows one image in both.
+  return newestFirst(new Map(lists.flat().map((version) => [version.id, version])).values());
+}
+
+export const secondMatch = (name, n) =>
+  `${count(n, 'listed image')} of one project have the name “${name}”, so tools that look it up will fail.`;
+
+/** Follows a change that has listed an image under a name. Nova's snapshots and backups may well share theirs. */
+export async function warnOfSecondMatch(image) {
+  const counts = image.name && !image.os_hidden && kindOf(image) === 'images';
+  const listed = counts ? await optional(readNamed(image, false), []) : [];
+  if (listed.length > 1) {
+    notify(`${secondMatch(nameOf(image), listed.length)} Rename one, or make one the current version.`);
+  }
 }
 
 async function readOpened() {
@@ -329,6 +353,11 @@ export async function readDelay() {
 /** {limits, usage} of the own project. Limits of sizes are in MiB, and what is used is in bytes. */
 export const readQuota = async () => (now.quota = (await call('GET', '/v1/quota')).quota);
 
+/** A copy is an import from a URL of the cluster. */
+async function readImportMethods() {
+  now.copies = (await call('GET', '/v2/info/import', { quiet: true }))['import-methods'].value.includes('web-download');
+}
+
 const namesAsked = new Set(); // projects that have made offers
 onForget(() => namesAsked.clear());
 
@@ -341,8 +370,10 @@ async function readSharers() {
 /** The list works without all this, so a failure keeps what was read before. */
 async function readContext() {
   if (session) {
-    const reads = [readFaults(), readDirectory(), readDelay(), readQuota(), readSharers(), readTasks(), readPlaces()];
-    await Promise.all(reads.map((read) => optional(read).then(update)));
+    const reads = [
+      readFaults, readDirectory, readDelay, readQuota, readSharers, readTasks, readPlaces, readImportMethods,
+    ];
+    await Promise.all(reads.map((read) => optional(read()).then(update)));
   }
 }
 

@@ -1,14 +1,23 @@
-// What a question shows of the images that it is about, and the check that they are still the same when it is answered.
-import { call } from './api.js';
-import { Failure } from './failure.js';
+// What a question shows of the images that it is about.
+import { buildOf, endOfId, isVersion, standingOf, versionOf } from './history.js';
 import { visibilities } from './images.js';
-import { nameOf, nounOf, ownerOf, totalSize } from './list.js';
+import { kindOf, nameOf, nounOf, ownerOf, readVersions, totalSize } from './list.js';
 import { isAdmin } from './session.js';
-import { breakable, html, nothing, render } from './ui.js';
+import { breakable, html, nothing, render, update } from './ui.js';
 import { bytes, count, dayAndHour } from './words.js';
+import { optional } from './work.js';
 
 const audienceOf = (image) => (visibilities[image.visibility] ?? image.visibility).toLowerCase();
-const factsOf = (image) => [`${audienceOf(image)} ${nounOf(image)}`, dayAndHour(image.created_at), image.size && bytes(image.size), isAdmin() && ownerOf(image)].filter(Boolean).join(', ');
+const factsOf = (image) =>
+  [
+    isVersion(image) && standingOf(image).toLowerCase(),
+    `${audienceOf(image)} ${nounOf(image)}`,
+    dayAndHour(image.created_at),
+    buildOf(image),
+    image.size && bytes(image.size),
+    isAdmin() && ownerOf(image),
+    endOfId(image),
+  ].filter(Boolean).join(', ');
 
 /** Every one of the images, in a box that scrolls. There may be thousands, so it is drawn once, and not with each update. */
 export function listOf(images, label) {
@@ -33,16 +42,22 @@ function totals(images) {
 
 export const previewOf = (images) => html`${images.length > 1 ? totals(images) : nothing}${listOf(images, 'Affected images')}`;
 
-const WATCHED = { name: 'name', owner: 'owner', visibility: 'visibility', checksum: 'data' };
+/** For a dialog about one image, if its name does not say which version that is. */
+export const whichVersion = (image) => (isVersion(image) ? html`<p class="mut">${standingOf(image)}: ${versionOf(image)}</p>` : nothing);
 
 /**
- * A question may stay open for hours, while somebody else renames an image, publishes it or uploads its data. This throws if so.
- * `wanted` has the values that the answer sets, which an earlier try may have set already.
+ * Returns a view that names the other versions of the image for which fits() holds, beneath sentence(how many).
+ * They only inform, so the question does not wait for them.
  */
-export async function checkUnchanged(image, wanted = {}) {
-  const present = await call('GET', `/v2/images/${image.id}`);
-  const field = Object.keys(WATCHED).find((key) => present[key] !== image[key] && present[key] !== wanted[key]);
-  if (field) {
-    throw new Failure(`Its ${WATCHED[field]} has changed since it was listed, so it was left alone.`, { help: 'Cancel, and look at it again.' });
-  }
+export function otherVersions(image, sentence, fits = () => true) {
+  let view = nothing;
+  optional(kindOf(image) === 'images' ? readVersions(image) : [], []).then((versions) => {
+    const others = versions.filter((version) => version.id !== image.id && fits(version));
+    view = remarkOn(others, sentence(count(others.length, 'other version')), 'Other versions');
+    update();
+  });
+  return () => view;
 }
+
+/** A note with a short list of images, or nothing without any. */
+export const remarkOn = (images, text, label) => (images.length ? html`<div class="note spared"><p>${text}</p>${listOf(images, label)}</div>` : nothing);

@@ -1,6 +1,7 @@
 // Which images of the list are shown, in which order, and which of them are selected. The address says the first two.
 import { oneOf } from './address.js';
 import { directory } from './directory.js';
+import { buildName } from './history.js';
 import {
   LISTS, chooseList, conditionOf, dateOf, flawOf, isShelved, isVolumeSnapshot, kindOf, listVersion, now, ownerOf,
   readImages, totalSize,
@@ -57,7 +58,8 @@ const texts = new WeakMap(); // what is searched of an image
 function textOf(image) {
   if (!texts.has(image)) {
     const server = kindOf(image) === 'images' ? [] : [image.instance_uuid];
-    texts.set(image, searchable([image.id, image.name, ...image.tags, ...server, about(image), system(image)]));
+    const words = [image.name, ...image.tags, about(image), system(image), buildName(image)];
+    texts.set(image, searchable([image.id, ...words, ...server]));
   }
   return texts.get(image);
 }
@@ -117,6 +119,20 @@ export const found = cached(
     return images;
   },
 );
+
+const ownName = (image) => `${image.owner} ${image.name}`;
+
+const countNames = cached(
+  () => '',
+  (list) => {
+    const counts = new Map();
+    list.filter((i) => i.name).forEach((i) => counts.set(ownName(i), (counts.get(ownName(i)) ?? 0) + 1));
+    return counts;
+  },
+);
+
+/** Whether the list has another image of that owner and name. */
+export const hasNamesake = (image) => countNames().get(ownName(image)) > 1;
 
 const OTHER_LISTS_OLD = 10000; // ms
 let otherLists = { at: 0, images: {} };

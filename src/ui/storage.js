@@ -3,6 +3,8 @@ import { call, site } from './api.js';
 import { ask, show, workIn } from './dialog.js';
 import { Failure, inPageWords } from './failure.js';
 import { nameOf, refresh, reread } from './list.js';
+import { whichVersion } from './preview.js';
+import { KNOWN_BY, asShown } from './shown.js';
 import { html, labelled, note, nothing, saveFrom, say, update } from './ui.js';
 import { cap, count, number } from './words.js';
 import { each, optional } from './work.js';
@@ -83,13 +85,14 @@ export async function setReplicas(image) {
   const field = html`<input name="replicas" type="number" min="1" autofocus .value=${wanted ?? ''} />`;
   ask({
     title: `Replicas of ${nameOf(image)}`,
-    text: html`<p>It is on ${replicas.map((r) => r.host).join(', ') || 'no host'}.
+    text: html`${whichVersion(image)}<p>It is on ${replicas.map((r) => r.host).join(', ') || 'no host'}.
       With one replica, the loss of one disk loses the image.</p>
       ${labelled('Number of replicas', field, 'Leave it empty for the cluster’s setting')}`,
     yes: 'Set',
-    run: async (typed) => {
+    run: async (typed, signal) => {
       const body = { replicas: typed.replicas ? Number(typed.replicas) : null };
-      await call('PUT', `/v1/images/${image.id}/replicas`, { body });
+      const put = (headers) => call('PUT', `/v1/images/${image.id}/replicas`, { body, headers, signal });
+      await asShown(image, KNOWN_BY, put);
       say('The number of replicas is set');
       await reread([image.id]);
     },

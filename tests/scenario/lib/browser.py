@@ -150,9 +150,11 @@ class Browser:
             over.set()
             thread.join()
 
-    def page(self, url: str, dark: bool = False, width: int = 1360, height: int = 1000, trusting: bool = True) -> Page:
-        """@trusting: any certificate will do."""
-        target = self.call("Target.createTarget", url="about:blank")["targetId"]
+    def page(self, url: str, dark: bool = False, width: int = 1360, height: int = 1000, trusting: bool = True,
+             apart: bool = False) -> Page:
+        """@trusting: any certificate will do. @apart: with a profile of its own, as in another browser."""
+        profile = self.call("Target.createBrowserContext") if apart else {}
+        target = self.call("Target.createTarget", url="about:blank", **profile)["targetId"]
         session = self.call("Target.attachToTarget", targetId=target, flatten=True)["sessionId"]
         page = Page(self, session, target)
         self.pages[session] = page

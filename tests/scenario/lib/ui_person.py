@@ -24,9 +24,9 @@ def trust(*hosts):
 class Person:
     """One user at one page."""
 
-    def __init__(self, b, cluster, results, dark=False, host="host1", trusting=True, url=None):
+    def __init__(self, b, cluster, results, dark=False, host="host1", trusting=True, url=None, apart=False):
         self.cluster, self.results, self.dark = cluster, results, dark
-        self.page = b.page((url or cluster.host(host)["api_url"]) + "/", dark, trusting=trusting)
+        self.page = b.page((url or cluster.host(host)["api_url"]) + "/", dark, trusting=trusting, apart=apart)
 
     def picture(self, name, narrow=False):
         """@narrow: also as on a telephone, and at 200 %. What can be seen of a picture without eyes is checked."""

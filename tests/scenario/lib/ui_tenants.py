@@ -64,8 +64,9 @@ class Team:
 class User(Person):
     """Remembers each token that the page has received."""
 
-    def __init__(self, b, team, results, host="host1"):
-        super().__init__(b, team.cluster, results, host=host)
+    def __init__(self, b, team, results, host="host1", apart=False):
+        """@apart: in a second browser, which shares no storage with the first."""
+        super().__init__(b, team.cluster, results, host=host, apart=apart)
         self.team, self.tokens = team, set()
         usual = self.page.event
 
@@ -111,6 +112,16 @@ class User(Person):
           (button ?? dots)?.click();
           return !!button;
         }})()""", seconds)
+
+    def double_click(self, control, between=None):
+        """With the mouse, on the element of that expression. The second click waits until between() is true."""
+        x, y = self.need(f"((it) => it && (it.scrollIntoView({{block: 'nearest'}}), ((box) => "
+                         f"[box.x + box.width / 2, box.y + box.height / 2])(it.getBoundingClientRect())))({control})")
+        for count in (1, 2):
+            for kind in ("mousePressed", "mouseReleased"):
+                self.page.call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=count)
+            if count == 1 and between:
+                lib.wait_for(between, 60)
 
     def answer(self, label):
         self.click(label, "dialog:last-of-type footer")

@@ -83,6 +83,17 @@ def refusal(me, client):
     confirm(me, "Cancel")
 
 
+def same_property(me, client):
+    image = open_editor(me, client, "contested", build="1")
+    client.patch(image, [{"op": "replace", "path": "/build", "value": "2"}])
+    append(me, "Value of build", "-mine")
+    me.click("Save", "dialog footer")
+    me.sees("Somebody else has changed build to “2”", 60)
+    me.results.equal("a value that the user has not seen stays", client.show(image).json()["build"], "2")
+    confirm(me)
+    me.results.equal("until the user saves again", client.show(image).json()["build"], "1-mine")
+
+
 def quota_and_name(me, client):
     project = client.call("POST", "/identity/v3/projects", {"project": {"name": "web"}}).json()["project"]["id"]
     path = f"/v1/quotas/{project}"
@@ -119,7 +130,7 @@ def run(cluster, results):
     with lib.Client(cluster, "host1") as client, browser.Browser() as b:
         me = Person(b, cluster, results)
         me.log_in_as("admin")
-        for step in (tags, properties, refusal, quota_and_name, setting):
+        for step in (tags, properties, refusal, same_property, quota_and_name, setting):
             step(me, client)
         me.page.complaints = [text for text in me.page.complaints if "status of 4" not in text]  # the refusals
         me.close()

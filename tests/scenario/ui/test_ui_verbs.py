@@ -79,8 +79,9 @@ def change(me, partner):
     becomes(me, image, "owner", partner.id)
 
 
+@shows("versions", "rollback")
 def versions(me, _):
-    old = me.team.add("golden", b"old", os_hidden=True)
+    old = me.team.add("golden", lib.Noise(2, 8192), os_hidden=True)
     new = opened(me, "golden")
     bystander = me.team.add("production", b"data")
     me.click("Make current:", "aside")
@@ -92,7 +93,7 @@ def versions(me, _):
     me.answer("Cancel")
     me.team.set(old, name="golden")
     me.app("app.refresh()")
-    me.sees("Hidden, Wrong format")
+    me.sees("Hidden, shared")
     me.click("Make current:", "aside")
     me.answer("Make current")
     me.results.equal("the other version is listed in its place", [me.team.record(image)["os_hidden"] for image in (old, new)], [False, True])
@@ -105,6 +106,10 @@ def versions(me, _):
     me.page.js(f"location.hash = '#/images?q={new[-8:]}'")
     me.click("Show 1 match in “Hidden”")
     me.check("a search points to the list that has the image", me.page.wait(f"!!document.querySelector('[data-id=\"{new}\"]')", 60))
+    me.open(old)
+    me.does("Roll back")
+    me.answer("Roll back")
+    me.results.equal("a rollback lists the earlier version again", [image["id"] for image in me.team.images("name=golden")], [new])
 
 
 @shows("delete", "undelete", "purge")
@@ -243,7 +248,7 @@ def run(cluster, results):
     cluster.run_tessera("host1", "config", "set", "delete_delay", "7d").check_returncode()
     with browser.Browser() as b:
         me, partner = User(b, Team(cluster, "ops", "admin"), results).enter(), Team(cluster, "partner")
-        for function in (*dict.fromkeys(ACTIONS.values()), versions, save_and_leave, lost_role):
+        for function in (*dict.fromkeys(ACTIONS.values()), save_and_leave, lost_role):
             results.note(function.__name__)
             function(me, partner)
         me.close()

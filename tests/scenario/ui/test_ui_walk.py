@@ -1,9 +1,12 @@
 """A user walks through the page at random, in a library with more than a page of every list, while others change things. Needs Chromium.
 
 After each step, the page shows what the API has, a reload changes nothing, and no success was reported without a 2xx. No change begins
-after Cancel, and no token works after a logout. The walk knows only what a user sees, so it also judges the page of another release.
-SEED repeats a run, and LONG=1 walks further. Each fault costs the whole patience, so the walk reports it once and goes on to find others.
+after Cancel, a double click has one effect, an answer changes only what its question has shown although a colleague works in a second
+browser, and no token works after a logout. The walk knows only what a user sees, so it also judges the page of another release.
+SEED repeats a run, STEPS=NAME,NAME takes only those steps, and LONG=1 walks further.
+Each fault costs the whole patience, so the walk reports it once and goes on to find others.
 """
+import os
 import random
 import re
 import sys
@@ -51,6 +54,7 @@ class Walk:
         self.me = User(b, self.shop, results)
         self.me.page.call("Page.addScriptToEvaluateOnNewDocument", source=SPY)
         self.me.enter(choosing=True).reload()
+        self.colleague = User(b, self.shop, results, apart=True).enter(choosing=True)  # the same account in a second browser
 
     def name(self, kind):
         return f"{kind}-{self.rng.choice(['red', 'green', 'blue'])}-{next(self.numbers):04}"
@@ -210,6 +214,78 @@ class Walk:
         for _ in range(page.js("spy.changes.length")):
             self.shop.add(self.name("own"))
 
+    def open_own(self, image):
+        self.go()
+        self.opened = image
+        self.me.open(image)
+
+    def double_click_in_a_list(self):
+        """The list fills the window, so the next row has moved under the pointer when the second click comes."""
+        image = self.shop.add(self.name("own"), b"data")
+        path = f"/v1/images/{image}/links"
+        for _ in range(MORE_THAN_A_PAGE):
+            self.shop.call("POST", path, {"seconds": 3600})
+        self.open_own(image)
+        self.me.does("Link")
+        rows = "document.querySelectorAll('dialog .item button:enabled')"
+        self.me.need(f"{rows}.length === {MORE_THAN_A_PAGE}")
+        self.me.double_click(f"{rows}[{self.rng.randrange(3)}]", lambda: self.me.page.js(f"{rows}.length") == MORE_THAN_A_PAGE - 1)
+        self.me.need(f"{rows}.length > 0")
+        self.me.answer("Done")
+        self.results.equal("a double click revokes one link", len(self.shop.call("GET", path)["links"]), MORE_THAN_A_PAGE - 1)
+
+    def double_click_on_an_answer(self):
+        image = self.shop.offer(self.name("own"), self.partner)
+        self.open_own(image)
+        self.me.does("Share")
+        self.me.double_click("document.querySelector('dialog .item button')")
+        self.me.need("!document.querySelector('dialog .item')")
+        self.me.answer("Done")
+        sent = self.me.page.js("spy.changes.filter((change) => change.url.includes('/members/')).length")
+        self.results.equal("a double click sends one change", sent, 1)
+
+    def delete_what_a_colleague_makes_current(self):
+        name = self.name("own")
+        old, _ = (self.shop.add(name, b"disk" * 128, os_hidden=hidden) for hidden in (True, False))
+        self.open_own(old)
+        self.me.does("Delete…")
+        self.me.need("!!document.querySelector('dialog')")
+        self.colleague.open(old)
+        self.colleague.does("Make current version")
+        self.colleague.answer("Make current")
+        self.me.click("Delete", "dialog footer")
+        self.me.need("!document.querySelector('dialog') || !!document.querySelector('dialog .note.er')")
+        if self.results.check("a version that has become the current one stays", bool(self.shop.record(old))):
+            self.me.answer("Cancel")
+        else:
+            self.opened = None  # the deletion has closed its panel
+
+    def share_what_a_colleague_opens(self):
+        image = self.shop.add(self.name("own"), visibility="private")
+        self.open_own(image)
+        self.me.does("Share")
+        self.me.need("document.querySelector('dialog')?.innerText.includes('It has no members')")
+        self.colleague.open(image)
+        self.colleague.does("Visibility")
+        self.colleague.click("Community", "dialog")
+        self.colleague.answer("Change")
+        self.me.fill("dialog [name=member]", self.partner.id)
+        self.me.page.key("Enter")
+        self.me.need("!!document.querySelector('dialog :is(.note.er, .item)')")
+        self.results.equal("sharing takes the image from nobody unasked", self.shop.record(image)["visibility"], "community")
+        self.me.answer("Done")
+
+    def save_too_many_tags(self):
+        image = self.shop.add(self.name("own"), tags=["keep", "prod"])
+        self.open_own(image)
+        self.me.does("Edit")
+        self.me.need("!!document.querySelector('dialog')")
+        self.me.page.fill("Tags", ", ".join(f"t{n}" for n in range(129)))
+        self.me.click("Save", "dialog footer")
+        self.me.need("!!document.querySelector('dialog .note.er')")
+        self.results.equal("a refused edit changes nothing", sorted(self.shop.record(image)["tags"]), ["keep", "prod"])
+        self.me.answer("Cancel")
+
     def log_out_after_another_project(self):
         self.go()
         self.me.own_menu("other")
@@ -220,7 +296,9 @@ class Walk:
         self.me.enter(choosing=True)
 
     STEPS = (search, filter_and_sort, choose_a_list, go_back, open_an_image, hide_or_unhide, accept_the_oldest_offer,
-             delete_what_is_given_away, cancel_a_change_of_many, log_out_after_another_project)
+             delete_what_is_given_away, cancel_a_change_of_many, log_out_after_another_project,
+             double_click_in_a_list, double_click_on_an_answer, delete_what_a_colleague_makes_current,
+             share_what_a_colleague_opens, save_too_many_tags)
 
     def take(self, step):
         name = step.__name__.replace("_", " ")
@@ -244,11 +322,12 @@ def run(cluster, results):
     cluster.run_tessera("host1", "config", "set", "delete_delay", "7d").check_returncode()
     with browser.Browser() as b:
         walk = Walk(b, cluster, results, rng)
+        steps = [getattr(Walk, name) for name in os.environ["STEPS"].split(",")] if "STEPS" in os.environ else Walk.STEPS
         for _ in range(ROUNDS):
-            for step in rng.sample(Walk.STEPS, len(Walk.STEPS)):
+            for step in rng.sample(steps, len(steps)):
                 if step not in walk.faults:
                     walk.take(step)
-        results.equal("no script has failed", [text for text in walk.me.page.complaints if not text.startswith("network:")], [])
+        results.equal("no script has failed", [text for text in walk.me.page.complaints + walk.colleague.page.complaints if not text.startswith("network:")], [])
 
 
 if __name__ == "__main__":

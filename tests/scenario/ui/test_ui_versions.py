@@ -205,11 +205,29 @@ def lost_reply(me, _):
     me.results.equal("and saving again does no harm", me.team.record(image)["name"], "final")
 
 
+def new_owner(me, partner):
+    versions = [publish(me.team, "moving", build) for build in (1, 2)]
+    unpublished = me.team.add("moving", b"data", os_hidden=True)
+    admin = User(me.page.browser, Team(me.cluster, "ops", "admin"), me.results).enter()
+    admin.open(versions[1])
+    admin.does("Change the owner")
+    asks(admin, "These earlier versions go with it")
+    admin.fill("dialog [name=owner]", "partner")
+    admin.answer("Change owner")
+    owners = [me.team.record(image)["owner"] for image in (*versions, unpublished)]
+    me.results.equal("the earlier version goes with the listed one", owners, [partner.id, partner.id, me.team.id])
+    me.check("a copy is offered", admin.app("app.ACTIONS.copy.fits(app.find(app.now.opened.id))"))
+    me.cluster.run_tessera("host1", "config", "set", "import_methods", "glance-direct").check_returncode()
+    offered = "app.refresh().then(() => app.ACTIONS.copy.fits(app.find(app.now.opened.id)))"
+    me.check("but not without web-download", lib.wait_until(lambda: not admin.app(offered), 60))
+    admin.close()
+
+
 def run(cluster, results):
     with browser.Browser() as b:
         me, partner = User(b, Team(cluster, "builds"), results).enter(), Team(cluster, "partner")
         for step in (roll_back, visibility_of_a_switch, refusals, closing, share_what_has_changed,
-                     change_behind_the_look, second_match, hidden_offers, lost_reply):
+                     change_behind_the_look, second_match, hidden_offers, lost_reply, new_owner):
             if step.__name__ in sys.argv[1:] or not sys.argv[1:]:
                 results.note(step.__name__)
                 step(me, partner)

@@ -15,7 +15,8 @@ export const versionMark = (image) =>
 /** Whether its name alone does not say which image it is. */
 export const isVersion = (image) => image.os_hidden || !!publishedAt(image);
 
-export const standingOf = (image) => [image.os_hidden ? 'Hidden' : 'Listed', versionMark(image)].filter(Boolean).join(', ');
+export const standingOf = (image) =>
+  [image.os_hidden ? 'Hidden' : 'Listed', versionMark(image)].filter(Boolean).join(', ');
 export const buildName = (image) => image[BUILD];
 export const buildOf = (image) => (image[BUILD] ? `build ${image[BUILD]}` : '');
 /** Versions share their name, and some their minute. */

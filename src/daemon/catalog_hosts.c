@@ -64,17 +64,16 @@ static void warn_of_region(const json_t *registration, const json_t *hosts, json
     }
 }
 
-/* If the catalog differs, the registration no longer tells where clients go. A drill has the
- * registrations of the real cluster. */
+/* If the catalog differs, the registration no longer tells where clients go. */
 void catalog_hosts_warn(struct daemon *d, json_t *warnings)
 {
+    if (d->keystone == NULL || has_warning(warnings, WARNING_CATALOG_DIFFERS, NULL)) {
+        return;
+    }
+    json_auto_t *registrations = keystone_watch_registrations(d->keystone, d->host.meta);
     meta_view_auto_t *view = NULL;
-    json_auto_t *registrations = NULL, *hosts = NULL;
-    bool drill = false;
-    if (d->keystone == NULL || has_warning(warnings, WARNING_CATALOG_DIFFERS, NULL) ||
-        meta_view_open(d->host.meta, &view) != 0 || meta_is_drill(view, &drill) != 0 || drill ||
-        keystone_registration_list(view, &registrations) != 0 ||
-        meta_host_list(view, &hosts) != 0) {
+    json_auto_t *hosts = NULL;
+    if (meta_view_open(d->host.meta, &view) != 0 || meta_host_list(view, &hosts) != 0) {
         return;
     }
     for (size_t i = 0; i < json_array_size(registrations); i++) {

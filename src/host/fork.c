@@ -243,8 +243,12 @@ static const char *advise_start(const struct lineage *l, size_t count)
                "admin endpoint, unless other hosts have joined it. "
                "Remove it if it is gone for good.";
     }
-    if (g->restored || g->takeover) {
+    if (g->restored) {
         return NULL;
+    }
+    if (g->takeover) {
+        return "After a takeover, start the other host while it can reach this cluster, and it "
+               "rejoins automatically. Remove it if it is gone for good.";
     }
     if (count > 1) {
         return "First make sure that these hosts can reach this cluster, because together they may "

@@ -139,6 +139,9 @@ void keystone_watch(struct keystone *k, struct meta *meta);
 void keystone_watch_set_virtual_url(struct keystone *k, const char *url);
 /* Where the catalog differs, or NULL. The caller frees it. */
 char *keystone_watch_finding(struct keystone *k, struct meta *meta);
+/* A new array of the registrations, with the hosts that the catalog was last seen to name. NULL if
+ * there are none. */
+json_t *keystone_watch_registrations(struct keystone *k, struct meta *meta);
 
 /* A duty of the leader: Keystone's admin endpoint follows the cluster's. Control loop. */
 struct keystone_keeper;

@@ -21,6 +21,11 @@ void keystone_registration_add_urls(const json_t *registration, json_t *urls);
 /* Whether the array @urls has @url. Letter case, a default port, a version and a slash at the end
  * make no difference. */
 bool keystone_registration_has_url(const json_t *urls, const char *url);
+/* Without a quorum, `register` moves the catalog from one host to another, but cannot store that.
+ * So where both the entry @registration and the @catalog name one of the @host_urls, this gives the
+ * entry the catalog's URL. */
+void keystone_registration_follow(json_t *registration, const json_t *catalog,
+                                  const json_t *host_urls);
 /* Appends to @text where the @catalog of a token differs from the entry @registration, with "; "
  * before each difference unless @text is empty. */
 void keystone_registration_compare(const json_t *registration, const json_t *catalog,

@@ -125,9 +125,11 @@ struct keystone_watch {
     atomic_bool busy;      /* the following belong to the pool, and not to the control loop */
     struct work work;
     json_t *asked, *host_urls;
+    json_t *admin_urls; /* those of the hosts, and the virtual IP */
     char failure[ERR_MSG_SIZE];
     /* Under the lock: */
     json_t *judged;     /* the registrations that were last compared */
+    json_t *followed;   /* the same, with the hosts that the catalog names */
     struct buf finding; /* their differences */
 };
 void keystone_watch_free(struct keystone_watch *w);

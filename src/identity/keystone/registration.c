@@ -110,6 +110,21 @@ static json_t *urls_in(const json_t *catalog, const char *region, const char *in
     return urls;
 }
 
+void keystone_registration_follow(json_t *registration, const json_t *catalog,
+                                  const json_t *host_urls)
+{
+    static const char *const interfaces[] = {"public", "internal"};
+    json_t *urls = json_obj(registration, "urls");
+    for (size_t i = 0; i < array_len(interfaces); i++) {
+        json_auto_t *found = urls_in(catalog, json_str_or(registration, "id", ""), interfaces[i]);
+        json_t *url = json_array_size(found) == 1 ? json_array_get(found, 0) : NULL;
+        if (url != NULL && keystone_registration_has_url(host_urls, json_string_value(url)) &&
+            keystone_registration_has_url(host_urls, json_str_or(urls, interfaces[i], ""))) {
+            (void)json_object_set(urls, interfaces[i], url);
+        }
+    }
+}
+
 /* @moves_to is NULL except for the admin endpoint, which may also be absent: deployment tools such
  * as Kolla do without one. */
 static void compare_interface(const json_t *registration, const json_t *catalog,

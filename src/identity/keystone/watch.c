@@ -34,14 +34,19 @@ static void read_catalog(struct work *work)
                                  .deadline_ms = keystone_deadline(k) + EVERY_MS};
     if (keystone_ask(k, &q, "catalog", &answer, &err) == 0) {
         struct buf text = {0};
-        for (size_t i = 0; i < json_array_size(w->asked); i++) {
-            keystone_registration_compare(json_array_get(w->asked, i), json_arr(answer, "catalog"),
-                                          w->host_urls, &text);
+        const json_t *catalog = json_arr(answer, "catalog");
+        json_t *followed = tsr_need(json_deep_copy(w->asked));
+        for (size_t i = 0; i < json_array_size(followed); i++) {
+            json_t *registration = json_array_get(followed, i);
+            keystone_registration_follow(registration, catalog, w->host_urls);
+            keystone_registration_compare(registration, catalog, w->admin_urls, &text);
         }
         json_t *judged = tsr_need(json_deep_copy(w->asked));
         pthread_mutex_lock(&k->lock);
         buf_free(&w->finding);
         json_decref(w->judged);
+        json_decref(w->followed);
+        w->followed = followed;
         w->finding = text;
         w->judged = judged;
         pthread_mutex_unlock(&k->lock);
@@ -53,14 +58,14 @@ static void read_catalog(struct work *work)
 }
 
 /* NULL if there are none. A drill has those of the real cluster, which are not its business. */
-static json_t *read_registrations(struct meta *meta, const char *virtual_url, json_t **urls_out)
+static json_t *read_registrations(struct meta *meta, json_t **urls_out)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *list = NULL;
     bool drill = false;
     if (meta_view_open(meta, &view) != 0 || keystone_registration_list(view, &list) != 0 ||
         json_array_size(list) == 0 || meta_is_drill(view, &drill) != 0 || drill ||
-        (urls_out != NULL && keystone_registration_host_urls(view, virtual_url, urls_out) != 0)) {
+        (urls_out != NULL && keystone_registration_host_urls(view, NULL, urls_out) != 0)) {
         return NULL;
     }
     return json_incref(list);
@@ -76,8 +81,13 @@ void keystone_watch(struct keystone *k, struct meta *meta)
     json_decref(w->asked);
     json_decref(w->host_urls);
     w->host_urls = NULL;
-    w->asked = read_registrations(meta, w->virtual_url, &w->host_urls);
+    w->asked = read_registrations(meta, &w->host_urls);
     if (w->asked != NULL) {
+        json_decref(w->admin_urls);
+        w->admin_urls = tsr_need(json_deep_copy(w->host_urls));
+        if (w->virtual_url[0] != '\0') {
+            (void)json_array_append_new(w->admin_urls, json_string(w->virtual_url));
+        }
         w->next_ms = now + EVERY_MS;
         w->work = (struct work){.run = read_catalog};
         atomic_store(&w->busy, true);
@@ -96,7 +106,7 @@ char *keystone_watch_finding(struct keystone *k, struct meta *meta)
     pthread_mutex_lock(&k->lock);
     bool found = w->finding.size > 0;
     pthread_mutex_unlock(&k->lock);
-    json_auto_t *present = found ? read_registrations(meta, NULL, NULL) : NULL;
+    json_auto_t *present = found ? read_registrations(meta, NULL) : NULL;
     pthread_mutex_lock(&k->lock);
     bool holds = w->finding.size > 0 && json_equal(present, w->judged);
     char *text = holds ? tsr_need(strdup(w->finding.data)) : NULL;
@@ -104,10 +114,23 @@ char *keystone_watch_finding(struct keystone *k, struct meta *meta)
     return text;
 }
 
+json_t *keystone_watch_registrations(struct keystone *k, struct meta *meta)
+{
+    json_auto_t *present = read_registrations(meta, NULL);
+    pthread_mutex_lock(&k->lock);
+    json_t *list = json_equal(present, k->watch.judged)
+                       ? tsr_need(json_deep_copy(k->watch.followed))
+                       : json_incref(present);
+    pthread_mutex_unlock(&k->lock);
+    return list;
+}
+
 void keystone_watch_free(struct keystone_watch *w)
 {
     json_decref(w->asked);
     json_decref(w->host_urls);
+    json_decref(w->admin_urls);
     json_decref(w->judged);
+    json_decref(w->followed);
     buf_free(&w->finding);
 }

@@ -54,9 +54,15 @@ def after_a_takeover(site, results):
 def without_a_quorum(site, results):
     """The dead host is still recorded as up, and as the admin endpoint."""
     with FakeKeystone() as keystone:
-        _, survivor = lose_the_registered_host(site, results, keystone)
+        dead, survivor = lose_the_registered_host(site, results, keystone)
         said = survivor.command("keystone", "register")[1]
         results.check("the command chooses the survivor", public_url(keystone).endswith(f":{survivor.ports[0]}"), said)
+        lib.wait_for(lambda: survivor.command("cluster", "takeover", "--yes")[0] == 0, 90, 1)
+        results.check("after the takeover, the status knows that the catalog has left the dead host",
+                      lib.wait_until(lambda: survivor.status().get("ready") and not warned_hosts(survivor), 60, 0.3))
+        results.check("and does not blame a deployment tool", "CATALOG_DIFFERS" not in survivor.warnings())
+        remedy_of = {warning["code"]: warning["remedy"] for warning in survivor.status()["warnings"]}
+        results.check(f"nor advises a reset of {dead.name}", "reset" not in remedy_of["NEW_GENERATION"])
 
 
 if __name__ == "__main__":

@@ -7,7 +7,8 @@
  * imports of each other are left out, and the build fails if two of them use one name at their top
  * level. Other modules get what they import from there.
  *
- * Where a script has @WARNINGS@, it gets a line "code|title|command" for each warning.
+ * Where a script has @WARNINGS@, it gets a line "code|title|command" for each warning. Where it
+ * has @UNSET@, it gets the lines with which every login begins.
  *
  * The version is a digest of all files; where a file has @VERSION@, it gets it. So the page names
  * its parts by their content, and browsers may keep them for good. */
@@ -18,6 +19,7 @@
 #include <string.h>
 #include <zlib.h>
 
+#include "tessera/model/login_variables.h"
 #include "tessera/model/warning_codes.h"
 
 enum { FILES_MAX = 128, NAMES_MAX = 1024, NAME_SIZE = 64, GZIP = 16 + MAX_WBITS };
@@ -295,6 +297,7 @@ int main(int argc, char **argv)
     join(files);
     for (size_t i = 0; i < count; i++) {
         insert_warnings(&files[i].text);
+        text_replace(&files[i].text, "@UNSET@", login_variables_unset);
         hash = hash_add(hash, &files[i].text);
     }
     (void)snprintf(version, sizeof(version), "%08x%08x", (unsigned)(hash >> 32), (unsigned)hash);

@@ -19,7 +19,7 @@ const TOOLS = {
   PowerShell: [psLogin, create('`'), ' '],
 };
 
-const trust = () => (!cli.ca ? '' : directory.embedded ? 'alone' : 'joined');
+export const trust = () => (!cli.ca ? '' : directory.embedded ? 'alone' : 'joined');
 
 /** Browsers add ".txt" to the name of a text. */
 function save(name, data) {
@@ -43,6 +43,16 @@ const CA_ADVICE = {
   joined: `Download ${CA_FILE} first. These lines join it with the CAs that your computer already trusts.`,
 };
 
+/** Where the certificate is the operator's own, clients trust it without our help. */
+export async function readCa() {
+  cli.ca = await optional(call('GET', '/ui/ca.pem', { token: null, quiet: true }), cli.ca);
+  update();
+}
+
+export const caAdvice = () => (trust() ? html`<p>${CA_ADVICE[trust()]}</p>` : nothing);
+
+export const caButton = () => (cli.ca ? button(`Download ${CA_FILE}`, () => save(CA_FILE, cli.ca)) : nothing);
+
 function dialog(adds, close) {
   const login = TOOLS[cli.tool][0](session, trust());
   const openrc = () => save('openrc', `${shLogin(session, trust()).join('\n')}\n`);
@@ -51,7 +61,7 @@ function dialog(adds, close) {
       <div class="seg" role="group" aria-label="Command">${Object.keys(TOOLS).map(toolButton)}</div>
     </header>
     <div class="in">
-      ${trust() ? html`<p>${CA_ADVICE[trust()]}</p>` : nothing}
+      ${caAdvice()}
       <div class="lab">Log in as ${session.user.name}${session.project ? ` to ${session.project.name}` : ''}
         <span class="sp"></span>${copyButton(() => `${login.join('\n')}\n`, 'login')}</div>
       <pre id="cli-login">${`${login.slice(0, -1).join('\n')}\n`}<mark>${login.at(-1)}</mark></pre>
@@ -59,14 +69,13 @@ function dialog(adds, close) {
     </div>
     <footer>
       ${button('Download openrc', openrc)}
-      ${cli.ca ? button(`Download ${CA_FILE}`, () => save(CA_FILE, cli.ca)) : nothing}
+      ${caButton()}
       <span class="sp"></span>${button('Done', close, { look: 'btn pri' })}
     </footer>`;
 }
 
 /** `adds`: whether the user may add images, not only see them. */
 export function openCli(adds = true) {
-  // Where the certificate is the operator's own, clients trust it without our help.
-  optional(call('GET', '/ui/ca.pem', { token: null, quiet: true }), cli.ca).then((text) => ((cli.ca = text), update()));
+  readCa();
   open((close) => dialog(adds, close), { wide: true });
 }

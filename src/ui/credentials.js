@@ -1,11 +1,12 @@
 // Application credentials, with which programs log in without a user's password.
 import { IDENTITY, call, changeIdentity, frozen } from './api.js';
 import { button, formFor, smallButton, submitButton } from './button.js';
+import { caAdvice, caButton, readCa, trust } from './cli.js';
 import { ask, fail, open, workIn } from './dialog.js';
 import { directory, projectName } from './directory.js';
 import { ifTaken } from './failure.js';
 import { session } from './session.js';
-import { UNSET_LINES, sh } from './shell.js';
+import { shCredential } from './shell.js';
 import { command, copyButton, html, labelled, nothing, options, problem, update } from './ui.js';
 import { day } from './words.js';
 
@@ -20,15 +21,12 @@ function about(c) {
   return `${c.roles.map((r) => r.name).join(', ')} on ${projectName(c.project_id)}; ${end}`;
 }
 
-const variables = (c) =>
-  `${UNSET_LINES.join('\n')}\n` +
-  Object.entries({ AUTH_TYPE: 'v3applicationcredential', AUTH_URL: session.auth, APPLICATION_CREDENTIAL_ID: c.id, APPLICATION_CREDENTIAL_SECRET: c.secret })
-    .map(([name, value]) => `export OS_${name}=${sh(value)}\n`)
-    .join('');
+const variables = (c) => `${shCredential(session, c, trust()).join('\n')}\n`;
 
-const secret = (c) => html`<div class="lab">Login for ${c.name}<span class="sp"></span>${copyButton(variables(c), 'login')}</div>
+const secret = (c) => html`<p role="status">Copy the login now, because its secret is not shown again.</p>
+  <div class="lab">Login for ${c.name}<span class="sp"></span>${copyButton(variables(c), 'login')}</div>
   <pre id="credential" class="whole">${variables(c)}</pre>
-  <p role="status">Copy it now, because the secret is not shown again.</p>`;
+  ${caAdvice()}${trust() ? html`<p>${caButton()}</p>` : nothing}`;
 
 const dialog = (title, body) => (close) => html`<header><h1>${title}</h1></header><div class="in">${body()}</div><footer><span class="sp"></span>${button('Done', close)}</footer>`;
 
@@ -84,5 +82,6 @@ export function credentials(user = session.user) {
     ${user.id === session.user.id && session.project && mayChange() ? creation() : nothing}
     ${form.made ? secret(form.made) : nothing}${form.list?.length === 0 ? html`<p class="mut">There are none.</p>` : form.list?.map(row)}`;
   read();
+  readCa();
   open(dialog(`Application credentials of ${user.name}`, body), { wide: true, form });
 }

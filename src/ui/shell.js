@@ -7,10 +7,16 @@ export const ps = (word) => `'${word.replace(/['‘’‚‛]/g, '$&$&')}'`;
 
 export const CA_FILE = 'tessera-ca.pem';
 
-const variablesOf = ({ auth, region, user, project }) => [
+/** What an earlier login has left would win. The build takes these lines from login_variables.h. */
+const UNSET_LINES = `@UNSET@`.trim().split('\n');
+
+const serviceOf = ({ auth, region }) => [
   ['OS_AUTH_URL', auth],
   ['OS_IDENTITY_API_VERSION', '3'],
   ['OS_REGION_NAME', region],
+];
+
+const userOf = ({ user, project }) => [
   ['OS_USER_DOMAIN_NAME', user.domain.name],
   ['OS_USERNAME', user.name],
   ...(project
@@ -21,14 +27,11 @@ const variablesOf = ({ auth, region, user, project }) => [
     : []),
 ];
 
-/** Clients prefer an ID to a name, so what an earlier RC file has left would win. */
-const STALE = [
-  'TOKEN AUTH_TYPE SYSTEM_SCOPE TRUST_ID USER_ID USER_DOMAIN_ID',
-  'PROJECT_ID PROJECT_NAME PROJECT_DOMAIN_ID PROJECT_DOMAIN_NAME',
-  'DOMAIN_ID DOMAIN_NAME DEFAULT_DOMAIN_ID TENANT_ID TENANT_NAME',
-  'APPLICATION_CREDENTIAL_ID APPLICATION_CREDENTIAL_SECRET',
-].map((line) => line.split(' ').map((name) => `OS_${name}`));
-export const UNSET_LINES = STALE.map((names) => `unset ${names.join(' ')}`);
+const credentialOf = ({ id, secret }) => [
+  ['OS_AUTH_TYPE', 'v3applicationcredential'],
+  ['OS_APPLICATION_CREDENTIAL_ID', id],
+  ['OS_APPLICATION_CREDENTIAL_SECRET', secret],
+];
 
 // OS_CACERT replaces all that a client trusts, but an external Keystone has another authority than Tessera. So these
 // lines join Tessera's with those that the client trusts already. Pasting them twice adds nothing.
@@ -55,16 +58,22 @@ const TRUST_PS = {
 };
 
 /** `trust` is '' if clients need no CA of the cluster, and otherwise 'alone' or 'joined'. */
-export const shLogin = (login, trust) => [
+const shLines = (login, who, trust) => [
   ...UNSET_LINES,
-  ...variablesOf(login).map(([name, value]) => `export ${name}=${sh(value)}`),
+  ...[...serviceOf(login), ...who].map(([name, value]) => `export ${name}=${sh(value)}`),
   ...(TRUST_SH[trust] ?? []),
+];
+
+export const shCredential = (login, credential, trust) => shLines(login, credentialOf(credential), trust);
+
+export const shLogin = (login, trust) => [
+  ...shLines(login, userOf(login), trust),
   `printf 'Password: '; IFS= read -rs OS_PASSWORD; export OS_PASSWORD; echo`,
 ];
 
 export const psLogin = (login, trust) => [
-  ...STALE.map((names) => `${names.map((name) => `$env:${name} = `).join('')}$null`),
-  ...variablesOf(login).map(([name, value]) => `$env:${name} = ${ps(value)}`),
+  ...UNSET_LINES.map((line) => `${line.split(' ').slice(1).map((name) => `$env:${name} = `).join('')}$null`),
+  ...[...serviceOf(login), ...userOf(login)].map(([name, value]) => `$env:${name} = ${ps(value)}`),
   ...(TRUST_PS[trust] ?? []),
   `$env:OS_PASSWORD = [Net.NetworkCredential]::new('', (Read-Host 'Password' -AsSecureString)).Password`,
 ];

@@ -184,7 +184,7 @@ test('the pasted lines add the CA to those that the client trusts, once', (t) =>
     writeFileSync(`${HOME}/Downloads/tessera-ca.pem`, pem('TESSERA-CA'));
     writeFileSync(`${HOME}/a company.pem`, pem('COMPANY-CA'));
     const login = { auth: 'https://keystone', region: 'r', user: { name: 'ann', domain: { name: 'd' } } };
-    const lines = shLogin(login, 'joined').join('\n');
+    const lines = shLogin(login, 'joined').join('\n').replace('@UNSET@', ''); // the build fills that in
     const options = { input: 'a\nb\n', env: { HOME, PATH: env.PATH, OS_CACERT: `${HOME}/a company.pem` } };
     const trusted = execFileSync('bash', ['-uc', `${lines}\n${lines}\ncat "$OS_CACERT"`], options).toString();
     assert.deepEqual(trusted.match(/^\w+-CA$/gm), ['COMPANY-CA', 'TESSERA-CA']);

@@ -12,6 +12,7 @@
 #include "tessera/base/str.h"
 #include "tessera/cluster/authority.h"
 #include "tessera/meta/directory.h"
+#include "tessera/model/login_variables.h"
 
 static int put_domain(struct buf *out, struct meta_view *view, const char *variable,
                       const char *domain_id)
@@ -215,14 +216,7 @@ static int write_rc(struct api_req *r, struct meta_view *view, const char *origi
     struct login_user user;
     char url[IDENT_URL_MAX];
     (void)snprintf(url, sizeof(url), "%s/identity/v3", origin);
-    /* Clients prefer an id to a name, so what an earlier RC file has left would win. */
-    buf_printf(out,
-               "# Read by a shell: . openrc\n"
-               "unset OS_TOKEN OS_PROJECT_ID OS_PROJECT_NAME OS_DOMAIN_NAME OS_SYSTEM_SCOPE\n"
-               "unset OS_USER_ID OS_USER_DOMAIN_ID OS_PROJECT_DOMAIN_ID OS_PROJECT_DOMAIN_NAME\n"
-               "unset OS_DOMAIN_ID OS_DEFAULT_DOMAIN_ID OS_TENANT_ID OS_TENANT_NAME OS_TRUST_ID\n"
-               "unset OS_APPLICATION_CREDENTIAL_ID OS_APPLICATION_CREDENTIAL_NAME\n"
-               "unset OS_APPLICATION_CREDENTIAL_SECRET\n");
+    buf_printf(out, "# Read by a shell: . openrc\n%s", login_variables_unset);
     if (r->o->own_authority) {
         put_authority_change(out, view);
     }

@@ -543,7 +543,7 @@ class Cluster:
         """The OS_* variables of openrc ("admin") or openrc-demo ("demo")."""
         values = {}
         with open(os.path.join(self.dir, "openrc" if account == "admin" else "openrc-demo"), encoding="utf-8") as f:
-            for line in f:
+            for line in (line for line in f if line.startswith("export ")):
                 key, _, value = line.removeprefix("export ").strip().partition("=")
                 values[key] = value.strip("'")
         return values

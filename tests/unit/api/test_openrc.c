@@ -59,8 +59,8 @@ static void it_has_all_that_clients_need(void **state)
     for (size_t i = 0; i < array_len(rows); i++) {
         sets(text, rows[i][0], rows[i][1]);
     }
-    check(strstr(text, "\nunset OS_USER_ID OS_USER_DOMAIN_ID OS_PROJECT_DOMAIN_ID ") != NULL);
-    check(str_starts(text, "# Read by a shell: . openrc\nunset OS_TOKEN "));
+    check(strstr(text, " OS_USER_ID OS_USER_DOMAIN_ID ") != NULL);
+    check(str_starts(text, "# Read by a shell: . openrc\nunset OS_CLOUD "));
     check(strstr(text, "IFS= read -r os_given") != NULL); /* no password is in it */
     check(strstr(text, "authority is being replaced") == NULL);
     struct sent plain = {.token = owner.token};

@@ -21,6 +21,19 @@ static bool origin_allowed(const struct api_req *r, const char *origin)
     return r->o->ui && api_site_known(r, origin); /* a page may continue with another host */
 }
 
+/* A page may still be open at the address of a host that was removed. That address may belong to
+ * somebody else by now, so the page may only learn of the removal, and log out. */
+static bool is_farewell(const struct api_req *r, const char *origin, bool preflight)
+{
+    const char *path = http_path(r->http);
+    const char *method = preflight ? http_header(r->http, "Access-Control-Request-Method")
+                                   : http_method_text(r->http);
+    bool logs_out = method != NULL && strcmp(method, "DELETE") == 0 &&
+                    strcmp(path, "/identity/v3/auth/tokens") == 0;
+    return r->o->ui && (logs_out || strcmp(path, "/health/service") == 0) &&
+           api_site_removed(r, origin);
+}
+
 /* Whether the text has only names of headers, because it goes into the reply. */
 static bool is_names(const char *text)
 {
@@ -53,13 +66,18 @@ bool api_cors(struct api_req *r)
     bool listed = r->o->cors_origins != NULL && r->o->cors_origins->count > 0;
     if (origin != NULL && (listed || r->o->ui)) {
         http_set_header(r->http, "Vary", "Origin"); /* also if the origin is not allowed */
-        if (origin_allowed(r, origin)) {
+        bool allowed = origin_allowed(r, origin);
+        if (!allowed && is_farewell(r, origin, preflight)) {
+            http_set_header(r->http, "X-Tessera-Origin-Removed", "true");
+            allowed = true;
+        }
+        if (allowed) {
             http_set_header(r->http, "Access-Control-Allow-Origin", origin);
             http_set_header(
                 r->http, "Access-Control-Expose-Headers",
                 "x-openstack-request-id, Content-MD5, Content-Range, Location, ETag, Retry-After, "
                 "OpenStack-image-import-methods, OpenStack-image-store-ids, X-Subject-Token, "
-                "X-Tessera-Stale, X-Tessera-Removed");
+                "X-Tessera-Stale, X-Tessera-Removed, X-Tessera-Origin-Removed");
             if (preflight) {
                 preflight_headers(r);
             }

@@ -1,6 +1,6 @@
 // The frame of the page: its head, and which screen is shown. A screen is a module with view(rest), and start() and
 // stop() for its refreshing.
-import { cutOff, findHosts, lost, stale } from './api.js';
+import { cutOff, findHosts, homeRemoved, hosts, lost, stale } from './api.js';
 import { button, smallButton } from './button.js';
 import { closeDialogs } from './dialog.js';
 import { directory, myProjects, readDirectory } from './directory.js';
@@ -62,6 +62,9 @@ const themeChoice = (theme) =>
 function judge() {
   const s = health.status;
   const down = s?.hosts.filter((h) => h.state !== 'up').length;
+  if (homeRemoved) {
+    return ['er', 'Not connected'];
+  }
   if (health.error && lost) {
     return ['er', cutOff() ? 'Not connected' : 'No host answers'];
   }
@@ -125,11 +128,22 @@ function userMenu() {
 
 // ---- the frame --------------------------------------------------------------------------------
 
+/** In a new tab, so that this one keeps its uploads. It can use a host once the user has confirmed its certificate. */
+const hostLink = (url) => html`<a class="btn sm" href=${`${url}/ui/`} target="_blank">${new URL(url).host}</a>`;
+const otherHosts = () => html`<div class="do">${hosts.slice(1).map(hostLink)}</div>`;
+
+const removedNotice = () => html`<article class="card iss er" role="alert">
+  <h3>The host at this address was removed from the cluster</h3>
+  <p>${session ? 'Log out here, and open' : 'Open'} the page at the address of another host.</p>
+  ${otherHosts()}</article>`;
+
 function lostNotice() {
   if (cutOff()) {
-    const then = jobs.some((j) => j.file && j.image) ? 'Then choose the file again, and the upload continues.' : '';
-    return html`<div class="note er" role="alert"><p><b>${cutOff().title}</b> ${cutOff().text} ${then}</p>
-      ${smallButton('Reload', reloadPage)}</div>`;
+    const { title, text, elsewhere } = cutOff();
+    const uploads = jobs.some((j) => j.file && j.image);
+    const then = uploads ? 'After a reload, choose the file again, and the upload continues.' : '';
+    return html`<div class="note er cut-off" role="alert"><p><b>${title}</b> ${text} ${then}</p>
+      ${elsewhere ? otherHosts() : nothing}${smallButton('Reload', reloadPage)}</div>`;
   }
   const silent = `No host has answered for ${span((Date.now() - lost) / 1000)}.`;
   const text = `${silent} What you see is as old as that; the page goes on by itself.`;
@@ -156,9 +170,12 @@ const screenLink = ([name, { title, hidden }]) =>
     ? nothing
     : html`<a href=${linkTo(name)} aria-current=${shown.name === name ? 'page' : nothing}>${title}</a>`;
 
+const screenView = () => html`${notices()}${problem(shown.error, route)}${shown.module?.view(place.rest) ?? nothing}`;
+
 function page() {
   if (!session) {
-    return html`<header class="bar"><span class="mark">${mark}</span></header>${loginCard()}`;
+    return html`<header class="bar"><span class="mark">${mark}</span></header>
+      ${homeRemoved ? html`<main>${removedNotice()}</main>` : nothing}${loginCard()}`;
   }
   const [colour, word] = judge();
   return html`<header class="bar">
@@ -168,7 +185,7 @@ function page() {
       <a class=${`pill ${colour}`} href="#/health"><i></i><span aria-live="polite">${word}</span></a>
       ${userMenu()}
     </header>
-    <main>${notices()}${problem(shown.error, route)}${shown.module?.view(place.rest) ?? nothing}</main>`;
+    <main>${homeRemoved ? removedNotice() : screenView()}</main>`;
 }
 
 function leaveScreen() {

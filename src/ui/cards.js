@@ -15,6 +15,12 @@ const install = 'tessera cert install CHAIN KEY';
 const table = `@WARNINGS@`.split('\n').map((row) => row.split('|'));
 export const codes = table.map((row) => row[0]);
 
+/** Other codes end with _DOWN too, but are not about a host's silence. */
+const isSilence = (w) => ['HOST_DOWN', 'WITNESS_DOWN'].includes(w.code);
+const offersTakeover = (w) => w.code === 'NO_QUORUM' && w.reason === 'in_step';
+/** The cluster cannot record a registration without a quorum, and the takeover brings one. */
+const awaitsTakeover = (w, s) => w.code === 'CATALOG_HOST_DOWN' && s.warnings.some(offersTakeover);
+
 /** Where the command depends on the case. With `null` or `undefined`, it is that of the table. */
 const commandFor = (w) =>
   ({
@@ -61,7 +67,10 @@ function specialCase(w, s, host, split) {
   if (w.advice_dropped) {
     return [`Mend ${w.causes[0].code} first`, ''];
   }
-  if (/_DOWN$/.test(w.code) && w.reason) { // it runs
+  if (awaitsTakeover(w, s)) {
+    return ['Take over, and then correct Keystone’s catalog', ''];
+  }
+  if (isSilence(w) && w.reason) { // it runs
     return { damaged: ['Let %s rebuild itself', ''], rejoining: ['Let %s rejoin', ''] }[w.reason] ?? ['Find out why %s is not heard', doctor];
   }
   if (w.code === 'NEW_GENERATION' && !w.host && s.generation?.cause === 'recovery') {
@@ -73,23 +82,31 @@ function specialCase(w, s, host, split) {
   return null;
 }
 
+function remedyOf(w, s, host) {
+  if (isRetired(w, host)) {
+    return 'Remove it if its drain was complete and it stays away for good. Otherwise it has to run again.';
+  }
+  if (awaitsTakeover(w, s)) {
+    return 'Start that host, or take over. This card then has the command that changes the catalog.';
+  }
+  return w.remedy ?? 'Look at the log of the host.';
+}
+
 /** `alike`: further warnings that need the same remedy. */
 export function card(w, s, alike = []) {
   const host = s.hosts.find((h) => h.name === w.host);
-  const split = /_DOWN$/.test(w.code) && host && runsSeparately(host, s);
+  const split = isSilence(w) && host && runsSeparately(host, s);
   const [, usualTitle = 'Look into this warning', command = doctor] = table.find((row) => row[0] === w.code) ?? []; // a code of a later version
   const [title, line, button] = specialCase(w, s, host, split) || [usualTitle, commandFor(w) ?? command, buttons[w.code]];
-  const away = !split && /_DOWN$/.test(w.code) && host;
+  const away = !split && isSilence(w) && host;
   const text = away ? silenceOf(host, s) : `${cap(w.text)}.`;
-  const retiring = 'Remove it if its drain was complete and it stays away for good. Otherwise it has to run again.';
-  const remedy = isRetired(w, host) ? retiring : (w.remedy ?? 'Look at the log of the host.');
   const after = away && s.warnings.find((x) => x.code === 'QUORUM_AT_RISK');
-  const takeover = w.code === 'NO_QUORUM' && w.reason === 'in_step' && ['Take over…', () => takeOver(s)];
+  const takeover = offersTakeover(w) && ['Take over…', () => takeOver(s)];
   const [word, run] = takeover || (takesChanges() && (host || !button?.length) && button?.(w.host)) || []; // some buttons need the host
   return html`<article class=${`card iss ${w.severity === 'error' ? 'er' : host?.state === 'up' ? 'lo' : ''}`}>
     <span class="code">${w.code}</span>
     <h3>${title.split('%s').join(w.host ?? 'the host')}</h3>
-    <p>${takeover ? withCode(text) : text} ${withCode(remedy)}</p>
+    <p>${takeover ? withCode(text) : text} ${withCode(remedyOf(w, s, host))}</p>
     ${after ? html`<p class="mut">Until then, ${after.text}.</p>` : nothing}
     ${alike.length ? html`<ul class="preview" tabindex="0" aria-label="More of the same">${alike.map((other) => html`<li>${cap(other.text)}.</li>`)}</ul>` : nothing}
     <div class="do">
@@ -100,7 +117,7 @@ export function card(w, s, alike = []) {
 }
 
 /** What merely follows from a host that is down stands on its card. */
-const follows = (w, s) => w.code === 'QUORUM_AT_RISK' && s.warnings.some((x) => /_DOWN$/.test(x.code));
+const follows = (w, s) => w.code === 'QUORUM_AT_RISK' && s.warnings.some(isSilence);
 
 /** Each of these codes has one card. Dozens of lost images would push the hosts out of sight, and Keystone is one. */
 const SHARE_A_CARD = ['DATA_LOST', 'KEYSTONE_UNREACHABLE', 'KEYSTONE_OVERLOADED'];

@@ -52,7 +52,7 @@ async function isEmbedded() {
   return directory.embedded;
 }
 
-/** The host asks Keystone for what the user, or else the host itself, may read. Hosts of 1.1.0 lack the call. */
+/** The host asks Keystone for what the user, or else the host itself, may read. */
 const namesFromKeystone = async (token, query = '') =>
   (await optional(call('GET', `/v1/project-names${query}`, { token, quiet: true, ms: 20000 })))?.projects;
 

@@ -20,11 +20,15 @@ export function parsed(text) {
   }
 }
 
+const LOSE_IMAGES = '. To give that data up, remove the host with the command “tessera host remove”';
+
 /** The hosts' advice names options of the command and fields of the API. The page has its own controls for them. */
 export const PAGE_WORDS = [
   ['Name one with --disk, or with "disk" in an import', 'Name the disk that you want'],
   [', as the option --convert qcow2 of an upload does', ' to qcow2, say with qemu-img, and upload that'],
   ['again with --disk-format', 'again with the format'],
+  [', or remove it with --lose-images', LOSE_IMAGES],
+  [', or remove the host with --lose-images', LOSE_IMAGES],
   ['at checksum_url', 'at the URL of the checksums'],
   ['checksum_url', 'The URL of the checksums'],
 ];

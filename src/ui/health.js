@@ -1,7 +1,7 @@
 // Is the library healthy, and if not, what is to be done? One sentence, the hosts' answers, a card for each
 // warning, the hosts, what happened, and where the images are.
-import { HOME, call, cutOff, homeIsKnown, hosts, lost, unreached } from './api.js';
-import { button } from './button.js';
+import { HOME, call, cutOff, homeIsKnown, hosts, lost, newcomers, unreached } from './api.js';
+import { button, smallButton } from './button.js';
 import { cacheTable, cachesDown, readCaches } from './caches.js';
 import { byCard, cards, start as startHosts } from './cards.js';
 import { care } from './care.js';
@@ -16,7 +16,9 @@ import { isAdmin, session } from './session.js';
 import { checklist, unfinished } from './setup.js';
 import { clusterSpace, hostSpace } from './space.js';
 import { health, places, readPlaces, refreshHealth, takesChanges, trouble } from './status.js';
+import { drainState, readDrains, renewStopAnswers, stopAnswers } from './stopping.js';
 import { bones, command, html, menu, nothing, problem, update, withCode } from './ui.js';
+import { reloadPage } from './upload.js';
 import { bytes, cap, count, moment, number, span } from './words.js';
 import { every, optional } from './work.js';
 
@@ -41,7 +43,16 @@ const readCatalog = () => isAdmin() && directory.embedded !== true && optional(r
 export function start() {
   hasAuthority = null;
   faultsRead = false;
-  stops = [every(5000, readOwnFaults), every(2000, () => Promise.all([refreshHealth(), readEvents()])), every(10000, readPlaces), every(10000, readCaches), every(30000, readHistory), every(30000, readCatalog)];
+  stops = [
+    every(1000, renewStopAnswers),
+    every(2000, () => Promise.all([refreshHealth(), readEvents()])),
+    every(5000, readOwnFaults),
+    every(5000, readDrains),
+    every(10000, readPlaces),
+    every(10000, readCaches),
+    every(30000, readHistory),
+    every(30000, readCatalog),
+  ];
 }
 
 export function stop() {
@@ -110,18 +121,28 @@ function ceph(c) {
   return html`<p class="mut">Ceph pool ${c.pool.split('/').pop()}: ${text}.</p>`;
 }
 
+const hostNames = (urls) => urls.map((url) => new URL(url).host).join(', ');
+
+const reloadCard = () =>
+  newcomers().length
+    ? html`<article class="card iss lo"><h3>Reload this page</h3>
+        <p>It was loaded before ${hostNames(newcomers())} was added, so it cannot turn to that address when its own host fails.</p>
+        <div class="do">${smallButton('Reload', reloadPage)}</div></article>`
+    : nothing;
+
 /** Hosts that run, and that this browser does not reach. They refuse the calls of a page from an address that they do not know. */
 function strangers() {
-  if (unreached.length && hasAuthority === null) {
+  const urls = unreached.filter((url) => !newcomers().includes(url));
+  if (urls.length && hasAuthority === null) {
     hasAuthority = false;
     optional(call('GET', '/ui/ca.pem', { token: null, quiet: true, only: HOME })).then((pem) => ((hasAuthority = !!pem), update()));
   }
   const remedy = homeIsKnown
     ? html`Unless a firewall is in the way, it does not trust their certificates${hasAuthority ? html`: <a class="link" href="ca.pem" download="tessera-ca.pem">download the authority</a>, and install it in the browser` : ''}.`
     : html`The cluster does not know the address of this page. With a tunnel or NAT, that is as expected. If all users open this address, make it the <code>public_endpoint</code>.`;
-  return unreached.length
+  return urls.length
     ? html`<article class="card iss lo"><h3>${homeIsKnown ? 'Let this browser trust all hosts' : 'This browser uses one address'}</h3>
-        <p>It does not reach ${unreached.map((url) => new URL(url).host).join(', ')}. Uploads and downloads work without them, but the page cannot turn to them when its own host fails. ${remedy}</p></article>`
+        <p>It does not reach ${hostNames(urls)}. Uploads and downloads work without them, but the page cannot turn to them when its own host fails. ${remedy}</p></article>`
     : nothing;
 }
 
@@ -170,10 +191,10 @@ const roles = (h, s) =>
   );
 
 /** What an operator has begun with a host that is up. */
-const restOf = (h) => (up(h) && h.drain ? ['run', 'Draining'] : up(h) && h.maintenance ? ['off', 'In maintenance'] : null);
+const restOf = (h) => (up(h) && h.drain ? [drainState(h) === 'Drained' ? 'off' : 'run', drainState(h)] : up(h) && h.maintenance ? ['off', 'In maintenance'] : null);
 
 const plannedOf = (h) =>
-  [h.maintenance && 'In maintenance', h.drain && 'Draining'].map((word) => (word ? html`<div class="mut">${word}</div>` : nothing));
+  [h.maintenance && 'In maintenance', drainState(h)].map((word) => (word ? html`<div class="mut">${word}</div>` : nothing));
 
 const addressOf = (h) => h.api_url?.replace(/^\w+:\/\//, '');
 
@@ -191,6 +212,7 @@ function hostRow(h, s) {
 }
 
 const hostTable = (s) => html`<section class="sec"><h2>Hosts ${takesChanges() ? html`${button('Add a host', joinToken, { look: 'link' })}${button('Add a witness', witnessToken, { look: 'link' })}` : nothing}</h2>
+  ${stopAnswers()}
   <div class="wrap"><table class="stack">
     <thead><tr><th>Host</th><th>State</th><th>Role</th><th>Disk used</th><th class="num">Sync latency</th><th class="num">Version</th><td></td></tr></thead>
     <tbody>${s ? s.hosts.map((h) => hostRow(h, s)) : bones(3, ['w2', 'w1', 'w2', 'w3', 'w1', 'w1', 'w1'])}</tbody>
@@ -227,7 +249,7 @@ function heard(s) {
 
 /** The checklist is long and may stay open for good, so it stands below the hosts. */
 function whatNeedsDoing(s) {
-  if (s.warnings.length || !(unreached.length || unfinished(s) || session.inCatalog === false)) {
+  if (s.warnings.length || !(unreached.length || newcomers().length || unfinished(s) || session.inCatalog === false)) {
     return cards(s);
   }
   return unfinished(s) ? html`<p class="mut">The setup has ${count(s.setup.filter((line) => !line.done).length, 'open step')}, listed below the hosts.</p>` : nothing;
@@ -255,7 +277,7 @@ function memberView() {
   const ids = withFault('data_lost');
   const fine = health.service && !health.error ? 'The library works.' : 'Asking the hosts';
   return html`<div class="lead"><h1>${trouble()?.sentence ?? fine}</h1><p>${faultsRead ? memberAdvice() : ''}</p></div>
-    ${answerList(answers())}${ids.length ? lostImages(ids) : nothing}`;
+    ${answerList(answers())}${reloadCard()}${ids.length ? lostImages(ids) : nothing}`;
 }
 
 export function view() {
@@ -266,7 +288,7 @@ export function view() {
   }
   if (health.error && lost) {
     return html`<div class="lead"><h1>No host answers.</h1>
-        <p>Since ${moment(lost)}. Tried: ${hosts.map((h) => new URL(h).host).join(', ')}.</p></div>
+        <p>Since ${moment(lost)}. Tried: ${hostNames(hosts)}.</p></div>
       <article class="card iss er sec"><h3>Start the hosts</h3><p>If they run, check the network between them and this computer, and reload the page in case a certificate has changed. Otherwise the page goes on by itself.</p>
         ${command(startHosts)}</article>
       ${seenLast()}`;
@@ -283,7 +305,7 @@ export function view() {
   }
   return html`<div class="lead"><div role="status"><h1>${sentence(s)}</h1></div>${degraded(s)}${heard(s)}</div>
     ${answerList([...answers(), ['Lose one more host', canLose(s)]])}
-    <section class="sec"><h2>To do</h2>${whatNeedsDoing(s)}${session.inCatalog === false ? unregistered() : nothing}${strangers()}${notes(s)}</section>
+    <section class="sec"><h2>To do</h2>${whatNeedsDoing(s)}${session.inCatalog === false && takesChanges() ? unregistered() : nothing}${reloadCard()}${strangers()}${notes(s)}</section>
     ${hostTable(s)}${diskTable(s)}
     <div class="two sec"><section>${checklist(s)}${clusterSpace(s)}${deleted(s.deleted_images)}${s.ceph ? ceph(s.ceph) : nothing}${charts()}</section><section><h2>Events <a class="link" href="#/activity">See all</a></h2>${events(s)}</section></div>
     ${cacheTable()}${map(s)}${care(s)}`;

@@ -155,7 +155,7 @@ const factsOfToken = (about) => ({
 /** What the hosts say about a holder of the role admin. */
 async function isAdminToken(token, { roles = [] }) {
   const asks = hasAdminRole(roles.map((role) => role.name));
-  return asks ? (await optional(call('GET', '/v1/rights', { token, quiet: true })))?.admin : undefined;
+  return asks && (await call('GET', '/v1/rights', { token, quiet: true, ms: 20000 })).admin;
 }
 
 async function useToken(token, about) {
@@ -184,9 +184,9 @@ async function useToken(token, about) {
 export async function rereadLogin() {
   const token = session?.token;
   const about = token && (await optional(describeToken(token)));
-  const facts = about && { ...factsOfToken(about), admin: await isAdminToken(token, about) };
+  const facts = about && { ...factsOfToken(about), admin: await optional(isAdminToken(token, about), isAdmin()) };
   if (facts && session?.token === token && !ended) {
-    const demoted = (isAdmin() || session.demoted) && !(facts.admin ?? hasAdminRole(facts.roles));
+    const demoted = (isAdmin() || session.demoted) && !facts.admin;
     setSession({ ...session, ...facts, demoted });
   }
 }

@@ -32,7 +32,7 @@ async function tryLogin(run) {
 function submitLogin({ user, password, domain, token, id, secret }) {
   return tryLogin(() =>
     loginState.way === 'password'
-      ? logIn({ user, password, domain, project: session?.project?.id })
+      ? logIn({ user, password, domain: domain.trim() ? domain : 'Default', project: session?.project?.id })
       : logInWith({ token: token?.trim(), id: id?.trim(), secret }),
   );
 }

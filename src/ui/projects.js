@@ -95,6 +95,17 @@ function parseLimit(typed, [label, unit]) {
 
 const limitText = (limit, unit) => (limit < 0 ? 'unlimited' : !unit || !limit ? (limit ?? '') : limit % 1024 ? `${limit}M` : `${limit / 1024}G`);
 
+/** The hosts take a quota for any ID. That of a deleted project can only be cleared here. */
+async function requireProject({ id, name }, limits) {
+  const setsLimit = id !== 'default' && Object.values(limits).some((limit) => limit !== null);
+  if (setsLimit && directory.embedded) {
+    await readDirectory();
+    if (!directory.projects.has(id)) {
+      throw new Failure(`The project ${name} no longer exists, so it gets no quota.`);
+    }
+  }
+}
+
 function edit(project) {
   const fields = Object.entries(LIMITS);
   const before = (key) => `${limitText(project.own?.[key], LIMITS[key][1])}`;
@@ -103,13 +114,14 @@ function edit(project) {
     text: html`<p>Sizes take units, such as 500M or 10G. Leave a field empty for the default, or enter “unlimited”.</p>
       <div class="row">${fields.map(([key, [label]], n) => labelled(label, html`<input name=${key} ?autofocus=${!n} autocomplete="off" .value=${before(key)} />`))}</div>`,
     yes: 'Save',
-    run: async (typed) => {
+    run: async (typed, signal) => {
       const edited = fields.filter(([key]) => typed[key] !== before(key)); // somebody else may have changed the others meanwhile
       if (!edited.length) {
         return;
       }
       const limits = Object.fromEntries(edited.map(([key, kind]) => [key, parseLimit(typed[key], kind)]));
-      await call('PUT', `/v1/quotas/${encodeURIComponent(project.id)}`, { body: { limits } });
+      await requireProject(project, limits);
+      await call('PUT', `/v1/quotas/${encodeURIComponent(project.id)}`, { body: { limits }, signal });
       say('The quota is saved');
       refresh();
     },

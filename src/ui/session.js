@@ -8,6 +8,23 @@ const LOGIN = 'tessera';
 const NEXT_LOGIN = 'tessera.next'; // the login that a page has handed over
 const HANDED_OVER = '?login'; // in the address of the page that is to take it
 
+const NEEDS_STORAGE =
+  'This page needs the browser’s storage to keep your login. ' +
+  'Allow cookies and site data for this address, and reload the page.';
+
+/** A browser that blocks cookies refuses its storage too. Nothing of the page can run then, not even its drawing. */
+function requireStorage() {
+  try {
+    [sessionStorage, localStorage].forEach((storage) => storage.getItem(LOGIN));
+  } catch (error) {
+    const card = Object.assign(document.createElement('main'), { className: 'card login', role: 'alert' });
+    card.append(NEEDS_STORAGE);
+    document.getElementById('app').append(card);
+    throw error;
+  }
+}
+requireStorage();
+
 function storeLogin(login) {
   sessionStorage.setItem(LOGIN, JSON.stringify(login));
   localStorage.setItem('tessera.domain', login.user.domain.name);
@@ -42,8 +59,8 @@ export const holderOf = (login) => login && `${login.user.id} ${login.project?.i
 
 // The hosts compare the names of roles in any letter case.
 export const hasAdminRole = (roles) => roles.some((role) => role.toLowerCase() === 'admin');
-/** A policy file may exclude holders of that role. Hosts of 1.1.0 do not say so, and then the role tells. */
-export const isAdmin = () => !!session && (session.admin ?? hasAdminRole(session.roles));
+/** The hosts say so, because a policy file may exclude holders of that role. */
+export const isAdmin = () => !!session?.admin;
 /** Nothing but a reader: usually that role changes and downloads nothing. */
 export const isReader = () => !!session?.roles.length && session.roles.every((r) => r.toLowerCase() === 'reader');
 

@@ -1,5 +1,5 @@
 // How the library is, as the hosts said it last, and where its images are.
-import { call, lost, noteQuorum, readList } from './api.js';
+import { call, findHosts, lost, noteQuorum, readList } from './api.js';
 import { rereadLogin } from './login.js';
 import { isAdmin, onForget, tell } from './session.js';
 import { optional } from './work.js';
@@ -12,13 +12,18 @@ const TROUBLES = [
   ['download', 'no', 'Not available', 'Images cannot be downloaded.'],
   ['address', 'no', 'Address gone', 'Clients cannot reach the library at its address.'],
   ['login', 'no', 'No logins now', 'Nobody can log in.'],
-  ['download', 'partly', 'Some downloads fail', 'Some downloads fail.'],
   ['upload', 'no', 'No uploads now', 'Images can be downloaded, but not uploaded.'],
+  ['download', 'partly', 'Some downloads fail', 'Some downloads fail.'],
   ['login', 'partly', 'Some logins fail', 'Some logins fail.'],
   ['upload', 'partly', 'Some uploads fail', 'Some uploads fail.'],
   ['address', 'partly', 'Partly reachable', 'Some clients may not reach the library.'],
 ].map(([action, answer, label, sentence]) => ({ action, answer, label, sentence }));
-export const trouble = () => TROUBLES.find((t) => health.service?.[t.action]?.answer === t.answer);
+
+export function trouble() {
+  const worst = TROUBLES.find((t) => health.service?.[t.action]?.answer === t.answer);
+  const both = worst?.label === 'No uploads now' && health.service.download.answer === 'partly';
+  return both ? { ...worst, sentence: 'Images cannot be uploaded, and some downloads fail.' } : worst;
+}
 
 const REFUSING = ['NO_QUORUM', 'NO_ROOM', 'STARTING'];
 /** The hosts take changes now, as far as their status tells: the pages for administrators offer none otherwise. */
@@ -28,9 +33,15 @@ export const takesChanges = () =>
 /** It needs no login, so it also answers while no token can be checked. */
 const readService = () => call('GET', '/health/service', { quiet: true, token: null });
 
+const addressesOf = (status) => status?.hosts.map((h) => `${h.api_url} ${h.state}`).join();
+
 export async function refreshHealth() {
   try {
+    const before = addressesOf(health.status);
     health.status = isAdmin() ? await call('GET', '/v1/status') : null;
+    if (before && before !== addressesOf(health.status)) {
+      findHosts(true);
+    }
     health.service = health.status?.service ?? (await readService());
     if (health.status?.ready ?? health.service.upload.answer !== 'no') {
       noteQuorum();

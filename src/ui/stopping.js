@@ -1,14 +1,14 @@
 // Stopping a host for a while or for good, by the steps of docs/hosts.md.
-import { call } from './api.js';
+import { call, lost } from './api.js';
 import { button } from './button.js';
 import { ask, attempt, show, workIn } from './dialog.js';
 import { reworded } from './failure.js';
 import { callWhenChecked, hostPath, removeHost } from './hosts.js';
-import { session } from './session.js';
+import { onForget } from './session.js';
 import { health, refreshHealth } from './status.js';
-import { command, html, note, nothing, notify, problem, update } from './ui.js';
-import { bytes, count, moment } from './words.js';
-import { Stopped, every } from './work.js';
+import { command, html, note, nothing, problem, update } from './ui.js';
+import { bytes, count } from './words.js';
+import { Stopped, every, optional } from './work.js';
 
 const isUp = (name) => health.status?.hosts.find((h) => h.name === name)?.state === 'up';
 
@@ -30,27 +30,46 @@ const missed = (check) =>
 const withoutIt = (check) => (missed(check).length ? `Without it, ${missed(check).join('; ')}.` : '');
 const verdictOf = (name, check) => `${name} ${check.ok ? 'may' : 'must not'} be stopped. ${withoutIt(check)}`;
 
-/** Asks ok-to-stop, and leaves {check, error} in `answer`. */
+const RENEW_AFTER = 5000; // ms
+const HOLDS_FOR = 30000; // ms; a tab that was hidden has renewed nothing
+
+/** What the status says now about all that an answer of ok-to-stop depends on. */
+function situation() {
+  const s = health.status;
+  const hosts = s?.hosts.map((h) => [h.name, h.state, h.raft_role, h.maintenance, h.drain]);
+  return JSON.stringify([!!(lost || health.error), s?.ready, hosts, s?.warnings.map((w) => [w.code, w.host])]);
+}
+
+const isCurrent = (answer, ms) => answer.situation === situation() && Date.now() - answer.at < ms;
+
+/** The hosts' last answer, but only while the status is the one for which they gave it. */
+const checkOf = (answer) => (isCurrent(answer, HOLDS_FOR) ? answer.check : null);
+
+/** Asks ok-to-stop unless `answer` is recent, and leaves {check, error} there. */
 async function askToStop(name, answer, signal) {
-  try {
-    Object.assign(answer, {
-      check: await callWhenChecked('GET', hostPath(name, '/ok-to-stop'), answer, signal),
-      error: null,
-    });
-  } catch (error) {
-    Object.assign(answer, { check: null, error: error instanceof Stopped ? null : error });
+  if (isCurrent(answer, RENEW_AFTER)) {
+    return;
   }
+  const asked = situation();
+  const got = await callWhenChecked('GET', hostPath(name, '/ok-to-stop'), answer, signal).then(
+    (check) => ({ check, error: null }),
+    (error) => ({ check: null, error: error instanceof Stopped ? null : error }),
+  );
+  Object.assign(answer, got, { situation: asked, at: Date.now() });
   update();
 }
 
-function stopAnswer(name, { check, error, checking }) {
+/** `afterYes` is a sentence that follows a yes. */
+function stopAnswer(name, answer, afterYes = '') {
+  const { error, checking } = answer;
+  const check = checkOf(answer);
   if (error) {
     return problem(reworded(error, `It is not known whether ${name} may be stopped. ${error.message}`));
   }
   const waiting = checking ? 'The other hosts are still checking their replicas…' : 'Asking whether it may be stopped…';
   return check && !check.ok
     ? note(verdictOf(name, check), 'er')
-    : html`<p role="status">${check ? verdictOf(name, check) : waiting}</p>`;
+    : html`<p role="status">${check ? `${verdictOf(name, check)} ${afterYes}` : waiting}</p>`;
 }
 
 // ---- maintenance ------------------------------------------------------------------------------
@@ -66,19 +85,21 @@ export function showStopCheck(name) {
   const buttons = (close) =>
     button('End maintenance', () => (close(), endMaintenance(name)));
   show(`May ${name} be stopped?`, () => stopAnswer(name, answer), { form, buttons, closed: () => end() });
-  end = every(5000, () => askToStop(name, answer, form.signal));
+  end = every(1000, () => askToStop(name, answer, form.signal));
 }
 
-/** A yes reserves nothing, but hosts in maintenance count as stopped. So only the second answer counts. */
-async function askAgainToStop(name) {
-  const answer = {};
-  await askToStop(name, answer);
-  if (answer.check?.ok) {
-    notify(`At ${moment(Date.now())}: ${verdictOf(name, answer.check)} End its maintenance when it is back.`);
-  } else if (session) {
-    showStopCheck(name);
-  }
-}
+/** A yes reserves nothing, but hosts in maintenance count as stopped. So only an answer given meanwhile counts. */
+const begunHere = new Map(); // host -> the answer
+onForget(() => begunHere.clear());
+
+const inMaintenance = (name) => health.status?.hosts.some((h) => h.name === name && h.maintenance);
+const waitingToStop = () => [...begunHere].filter(([name]) => inMaintenance(name) && isUp(name));
+
+export const renewStopAnswers = () => Promise.all(waitingToStop().map(([name, answer]) => askToStop(name, answer)));
+
+/** For each running host whose maintenance this page has begun. */
+export const stopAnswers = () =>
+  waitingToStop().map(([name, answer]) => stopAnswer(name, answer, 'End its maintenance when it is back.'));
 
 export function beginMaintenance(name) {
   const [form, answer] = [{}, {}];
@@ -91,13 +112,25 @@ export function beginMaintenance(name) {
     form,
     run: async () => {
       await setMaintenance(name, true);
-      askAgainToStop(name);
+      begunHere.set(name, {});
     },
   });
-  askToStop(name, answer, form.signal);
+  form.signal.addEventListener('abort', every(1000, () => askToStop(name, answer, form.signal)));
 }
 
 // ---- draining and retiring --------------------------------------------------------------------
+
+let drained = new Set(); // the names of the hosts whose drain has ended
+
+/** The status only says that a drain was begun. */
+export async function readDrains() {
+  const names = health.status?.hosts.filter((h) => h.drain).map((h) => h.name) ?? [];
+  const plans = await Promise.all(names.map((name) => optional(call('GET', hostPath(name, '/drain')))));
+  drained = new Set(names.filter((name, n) => plans[n]?.empty));
+  update();
+}
+
+export const drainState = (h) => (h.drain ? (drained.has(h.name) ? 'Drained' : 'Draining') : null);
 
 function obstacles({ waits_for: hosts = [], images_without_room: crowded }) {
   return [
@@ -136,7 +169,7 @@ function orphans(p) {
 
 /** The hosts refuse to remove one that runs, so its stop comes first. */
 const lastSteps = (name, answer) => html`<p>No image needs it any more.</p>${stopAnswer(name, answer)}
-  ${answer.check?.ok ? stopStep(name) : nothing}`;
+  ${checkOf(answer)?.ok ? stopStep(name) : nothing}`;
 
 const stopStep = (name) => html`<p>To retire it, run this on ${name}, so that it does not start again:</p>
   ${command('systemctl disable --now tesserad')}
@@ -151,7 +184,7 @@ function stepOf(name, { plan, most, answer }) {
     return [`${name} has stopped`, html`<p>No image needs it any more. If it stays away for good, remove it.</p>`];
   }
   if (plan.may_stop) {
-    return [`${name} ${answer.check?.ok ? 'may be switched off' : 'is drained'}`, lastSteps(name, answer)];
+    return [`${name} ${checkOf(answer)?.ok ? 'may be switched off' : 'is drained'}`, lastSteps(name, answer)];
   }
   return plan.empty ? [`${name} must keep running`, needed(plan)] : [`${name} is draining`, progressOf(plan, most)];
 }

@@ -15,7 +15,7 @@ import { every, optional } from './work.js';
 
 const ROWS = 200; // the search finds the others
 
-const now = { users: null, roles: [], grants: [], error: null };
+const now = { users: null, roles: [], grants: [], domains: [], error: null };
 let stop_ = () => {};
 
 onForget(() => (now.users = null));
@@ -23,7 +23,8 @@ onForget(() => (now.users = null));
 async function refresh() {
   const list = async (name) => (await call('GET', `${IDENTITY}/${name}`))[name];
   try {
-    [now.users, now.roles, now.grants] = await Promise.all([list('users'), list('roles'), list('role_assignments'), readDirectory()]);
+    const lists = ['users', 'roles', 'role_assignments', 'domains'].map(list);
+    [now.users, now.roles, now.grants, now.domains] = await Promise.all([...lists, readDirectory()]);
     now.users.sort((a, b) => a.name.localeCompare(b.name));
     now.error = null;
   } catch (error) {
@@ -85,7 +86,8 @@ const setPassword = (user) =>
 
 const grantsOf = (user) => now.grants.filter((g) => g.user?.id === user.id);
 const roleName = (g) => now.roles.find((r) => r.id === g.role.id)?.name ?? g.role.id;
-const grantText = (g) => `${roleName(g)} on ${g.scope.project ? projectName(g.scope.project.id) : g.scope.domain ? `domain ${g.scope.domain.id}` : 'the system'}`;
+const domainName = (id) => now.domains.find((d) => d.id === id)?.name ?? id;
+const grantText = (g) => `${roleName(g)} on ${g.scope.project ? projectName(g.scope.project.id) : g.scope.domain ? `domain ${domainName(g.scope.domain.id)}` : 'the system'}`;
 const scopePath = ({ project, domain }) => (project ? `/projects/${project.id}` : domain ? `/domains/${domain.id}` : '/system');
 
 const grant = (user, typed, signal) =>
@@ -94,7 +96,7 @@ const grant = (user, typed, signal) =>
 const mayRevoke = (g) => !isMe(g.user) || !hasAdminRole([roleName(g)]);
 
 /** Names are unique within a domain only. */
-const fullName = (record) => (record.domain_id === 'default' ? record.name : `${record.name} (domain ${record.domain_id})`);
+const fullName = (record) => (record.domain_id === 'default' ? record.name : `${record.name} (domain ${domainName(record.domain_id)})`);
 
 const grantFields = () => html`${labelled('Project', html`<select name="project" required>${options([['', 'Choose…'], ...[...directory.projects.values()].map((p) => [p.id, p.label])], '')}</select>`)}
   ${labelled('Role', html`<select name="role">${options(now.roles.map((r) => [r.id, r.name]), now.roles.find((r) => r.name === 'member')?.id)}</select>`)}`;

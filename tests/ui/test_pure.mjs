@@ -120,7 +120,7 @@ test('a refused login shows the cause that Keystone names', async () => {
 });
 
 test('the advice that the page rewords is still that of the hosts', () => {
-    const files = ['archive/verdict.c', 'inspect/nova.c', 'image/import/data.c'];
+    const files = ['archive/verdict.c', 'inspect/nova.c', 'image/import/data.c', 'cluster/members/host_ops.c'];
     const texts = files.map(source).join().replaceAll('\\"', '"');
     assert.deepEqual(
         PAGE_WORDS.filter(([theirs]) => !texts.includes(theirs)),

@@ -90,27 +90,33 @@ static bool visit(const char *url, const char *state, site_fn *each, void *arg)
     return each(arg, &site);
 }
 
-/* Calls @each for public_endpoint, the virtual IP and each host, until it returns true. */
-static bool sites_find(const struct api_req *r, site_fn *each, void *arg)
+/* Calls @each for each host that is a member, or for each that has @left, until it returns true. */
+static bool hosts_find(const struct api_req *r, bool left, site_fn *each, void *arg)
 {
     struct meta_view *view = NULL;
     json_auto_t *hosts = NULL;
     json_t *h;
     size_t i;
-    bool found =
-        visit(r->o->public_endpoint, "up", each, arg) || visit(r->o->virtual_url, "up", each, arg);
-    if (found || r->o->meta == NULL || meta_view_open(r->o->meta, &view) != 0) {
-        return found;
+    if (r->o->meta == NULL || meta_view_open(r->o->meta, &view) != 0) {
+        return false;
     }
     (void)meta_host_list(view, &hosts);
     meta_view_close(view);
     json_array_foreach(hosts, i, h)
     {
-        if (!found && !hosts_left(h)) {
-            found = visit(json_str(h, "api_url"), json_str_or(h, "state", ""), each, arg);
+        if (hosts_left(h) == left &&
+            visit(json_str(h, "api_url"), json_str_or(h, "state", ""), each, arg)) {
+            return true;
         }
     }
-    return found;
+    return false;
+}
+
+/* Calls @each for public_endpoint, the virtual IP and each host, until it returns true. */
+static bool sites_find(const struct api_req *r, site_fn *each, void *arg)
+{
+    return visit(r->o->public_endpoint, "up", each, arg) ||
+           visit(r->o->virtual_url, "up", each, arg) || hosts_find(r, false, each, arg);
 }
 
 static bool site_is(void *arg, const struct site *site)
@@ -122,6 +128,12 @@ bool api_site_known(const struct api_req *r, const char *origin)
 {
     char wanted[ORIGIN_SIZE];
     return str_copy(wanted, sizeof(wanted), origin) && sites_find(r, site_is, wanted);
+}
+
+bool api_site_removed(const struct api_req *r, const char *origin)
+{
+    char wanted[ORIGIN_SIZE];
+    return str_copy(wanted, sizeof(wanted), origin) && hosts_find(r, true, site_is, wanted);
 }
 
 static bool site_append(void *arg, const struct site *site)

@@ -7,7 +7,9 @@
 struct buf;
 /* Whether this is the origin of one of the cluster's hosts, or of public_endpoint. */
 bool api_site_known(const struct api_req *r, const char *origin);
-/* These origins, each with a space in front, for a Content-Security-Policy. */
+/* Whether a host that was removed had this origin. */
+bool api_site_removed(const struct api_req *r, const char *origin);
+/* The known origins, each with a space in front, for a Content-Security-Policy. */
 void api_sites_text(const struct api_req *r, struct buf *out);
 
 #endif

@@ -64,9 +64,9 @@ class Team:
 class User(Person):
     """Remembers each token that the page has received."""
 
-    def __init__(self, b, team, results, host="host1", apart=False):
+    def __init__(self, b, team, results, host="host1", apart=False, url=None):
         """@apart: in a second browser, which shares no storage with the first."""
-        super().__init__(b, team.cluster, results, host=host, apart=apart)
+        super().__init__(b, team.cluster, results, host=host, apart=apart, url=url)
         self.team, self.tokens = team, set()
         usual = self.page.event
 

@@ -6,16 +6,18 @@ browser, and no token works after a logout. The walk knows only what a user sees
 SEED repeats a run, STEPS=NAME,NAME takes only those steps, and LONG=1 walks further.
 Each fault costs the whole patience, so the walk reports it once and goes on to find others.
 """
+import contextlib
 import os
 import random
 import re
 import sys
 
 import lib
-from lib import browser
+from lib import browser, machines, ui_hosts
 from lib.ui_tenants import Team, User
 
 ROUNDS = 20 if lib.LONG else 2  # each has every kind of step once
+GUESTS = 5 if lib.LONG else 1  # hosts that come and go, which takes longer than any other step
 OWN, MORE_THAN_A_PAGE = 230, 30
 PATIENCE = 30
 QUERIES = {"Main list": "", "Hidden images": "visibility=all&os_hidden=true", "Community images": "visibility=community"}
@@ -44,7 +46,8 @@ SEEN = """(() => {
 
 
 class Walk:
-    def __init__(self, b, cluster, results, rng):
+    def __init__(self, b, cluster, site, results, rng):
+        self.browser, self.site, self.operator = b, site, Team(cluster, "operator", "admin")
         self.results, self.rng, self.numbers = results, rng, iter(range(10 ** 6))
         self.shop, self.partner, self.other = (Team(cluster, name) for name in ("shop", "partner", "other"))
         self.shop.role("PUT", "member", self.other.id)
@@ -295,7 +298,33 @@ class Walk:
         self.results.equal(f"none of the {len(self.me.tokens)} tokens works after the logout", sum(map(self.shop.token_works, self.me.tokens)), 0)
         self.me.enter(choosing=True)
 
-    STEPS = (search, filter_and_sort, choose_a_list, go_back, open_an_image, hide_or_unhide, accept_the_oldest_offer,
+    def a_host_comes_and_goes(self):
+        """An administrator has one page open at the first host, and then one at the new host, which is removed."""
+        if len(self.site.machines) == GUESTS:
+            return
+        cluster, name = self.operator.cluster, self.name("guest")
+        first = cluster.host("host1")["api_url"]
+        before = ui_hosts.at_health(self.browser, self.operator, self.results)
+        guest = ui_hosts.add_host(cluster, self.site, name)
+        ui_hosts.notices_added_host(before, guest)
+        before.page.close()
+        there = ui_hosts.at_health(self.browser, self.operator, self.results, f"https://{ui_hosts.address_of(guest)}")
+        ui_hosts.knows_host(there, first)
+        cluster.run_tessera("host1", "host", "remove", name, "--force", "--yes", timeout=120).check_returncode()
+        if self.rng.random() < 0.5:
+            guest.kill()
+        ui_hosts.notices_own_removal(there, first)
+        there.page.close()
+        guest.kill()
+
+    def script_errors(self):
+        """A page that was loaded before a host was added learns of that from the browser's refusal to call it."""
+        guests = [ui_hosts.address_of(guest) for guest in self.site.machines]
+        return [text for text in self.me.page.complaints + self.colleague.page.complaints
+                if not text.startswith("network:") and not any(f"https://{guest}/" in text.split("\n")[0][:120] for guest in guests)]
+
+    STEPS = (a_host_comes_and_goes,
+             search, filter_and_sort, choose_a_list, go_back, open_an_image, hide_or_unhide, accept_the_oldest_offer,
              delete_what_is_given_away, cancel_a_change_of_many, log_out_after_another_project,
              double_click_in_a_list, double_click_on_an_answer, delete_what_a_colleague_makes_current,
              share_what_a_colleague_opens, save_too_many_tags)
@@ -320,14 +349,14 @@ def run(cluster, results):
     print(f"SEED={seed}")
     rng = random.Random(seed)
     cluster.run_tessera("host1", "config", "set", "delete_delay", "7d").check_returncode()
-    with browser.Browser() as b:
-        walk = Walk(b, cluster, results, rng)
+    with browser.Browser() as b, contextlib.closing(machines.Site()) as site:
+        walk = Walk(b, cluster, site, results, rng)
         steps = [getattr(Walk, name) for name in os.environ["STEPS"].split(",")] if "STEPS" in os.environ else Walk.STEPS
         for _ in range(ROUNDS):
             for step in rng.sample(steps, len(steps)):
                 if step not in walk.faults:
                     walk.take(step)
-        results.equal("no script has failed", [text for text in walk.me.page.complaints + walk.colleague.page.complaints if not text.startswith("network:")], [])
+        results.equal("no script has failed", walk.script_errors(), [])
 
 
 if __name__ == "__main__":

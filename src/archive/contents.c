@@ -8,6 +8,7 @@
 #include "archive/verdict.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/reason.h"
 
 enum { DESCRIPTORS_MAX = 16 };
 /* For a large disk that no manifest has listed before: the sums of its joined and unpacked form. */
@@ -21,6 +22,12 @@ int contents_refuse(struct err *err, const char *format, ...)
     (void)vsnprintf(why, sizeof(why), format, args);
     va_end(args);
     return err_set(err, TSR_EMEDIA, "The archive cannot be unpacked: %s.", why);
+}
+
+int contents_blame_choice(struct err *err, int rv)
+{
+    err->reason = REASON_DISK_CHOICE;
+    return rv;
 }
 
 static int no_memory(struct err *err)
@@ -74,9 +81,10 @@ static int refuse_choice(const struct contents *c, struct err *err)
     if (list.failed) {
         return no_memory(err);
     }
-    return contents_refuse(err,
-                           "it has %s: %s. Name one with --disk, or with \"disk\" in an import",
-                           wants_any(c) ? "no such disk" : "more than one disk", list.data);
+    int rv =
+        contents_refuse(err, "it has %s: %s. Name one with --disk, or with \"disk\" in an import",
+                        wants_any(c) ? "no such disk" : "more than one disk", list.data);
+    return contents_blame_choice(err, rv);
 }
 
 int contents_find_described(struct contents *c, struct err *err)

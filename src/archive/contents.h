@@ -81,5 +81,7 @@ const struct ovf_disk *contents_disk_of(const struct contents *c, const struct m
 /* Whether a descriptor names @m. */
 bool contents_is_referenced(const struct contents *c, const struct member *m);
 int contents_refuse(struct err *err, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Notes in @err that naming another disk may mend the refusal @rv, which it returns. */
+int contents_blame_choice(struct err *err, int rv);
 
 #endif

@@ -21,6 +21,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/reason.h"
 
 enum {
     BLOCK = 1 << 16,
@@ -460,7 +461,9 @@ int extract_step(struct extract *x, const void **in, size_t *in_size, bool last,
     *in = x->in;
     *in_size = x->in_size;
     *out_size -= x->out_size;
-    return x->err.code != 0 ? err_set(err, x->err.code, "%s", x->err.msg) : 0;
+    return x->err.code != 0
+               ? reason_set(err, x->err.code, (enum reason)x->err.reason, "%s", x->err.msg)
+               : 0;
 }
 
 bool extract_paused(const struct extract *x)

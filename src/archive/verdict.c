@@ -82,10 +82,11 @@ static int refuse_second(const struct contents *c, const struct member *disk,
                                disk->name.shown, m->name.shown, m->is.name,
                                stray ? ". " ONLY_THE_OVF : "");
     }
-    return contents_refuse(
+    int rv = contents_refuse(
         err, "it has more than one disk: %s and %s. %s", disk->name.shown, m->name.shown,
         c->described != NULL ? ONLY_THE_OVF
                              : "Name one with --disk, or with \"disk\" in an import");
+    return c->described != NULL ? rv : contents_blame_choice(err, rv);
 }
 
 /* --- one disk ------------------------------------------------------------------------------- */
@@ -145,7 +146,8 @@ static int refuse_no_disk(const struct contents *c, struct err *err)
 {
     const struct member *clue = NULL;
     if (c->described == NULL && c->wanted.name.path != 0 && c->wanted.number != 1) {
-        return contents_refuse(err, "it has no disk %s", c->wanted.name.shown);
+        return contents_blame_choice(
+            err, contents_refuse(err, "it has no disk %s", c->wanted.name.shown));
     }
     for (size_t n = 0; n < c->count; n++) {
         const struct member *m = &c->members[n];

@@ -11,6 +11,12 @@
 /* The locations of this cluster's own images begin so. The import of one is a copy. */
 #define IMPORT_TASK_OWN_SCHEME "tessera://"
 
+/* The property in which the hosts record which disk of which archive an import has, because its
+ * task expires. The value is a JSON object, which docs/imports.md describes. No client can write a
+ * name with this prefix. Nova, Cinder, copies and mirrors leave it out of the images that they
+ * make, and Terraform ignores it. */
+#define IMPORT_RECORD "os_glance_import_archive"
+
 /* The id of the image that the task says it copies, or NULL. An administrator can give a task any
  * input, so this does not prove that anybody may download that image. */
 const char *import_task_original(const json_t *task);

@@ -19,6 +19,7 @@
     X(UPLOAD_EXISTS, "upload_exists")     /* err.id is the upload */                          \
     X(PIECE_CHECKSUM, "piece_checksum")   /* a piece differs from what its header promises */ \
     X(OVA, "ova")                         /* this and the rest are about an image's data */   \
+    X(DISK_CHOICE, "disk_choice")         /* another disk of the archive must be named */     \
     X(VMDK_PART, "vmdk_part")                                                                 \
     X(INCOMPLETE, "incomplete")                                                               \
     X(UNSAFE, "unsafe")                                                                       \

@@ -11,6 +11,7 @@ struct upload_options {
     const char *source;                    /* a file or a URL */
     const char *name, *format, *container; /* NULL: not given */
     const char *disk;                      /* see unpack_choose; NULL: the only one */
+    const char *first_image;               /* of the same archive, whose digest is `sum`; or NULL */
     const char *convert;                   /* "qcow2" or "raw"; NULL: it keeps its format */
     struct vendor_sum *sum;
     struct stall stall;

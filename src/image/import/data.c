@@ -9,6 +9,7 @@
 #include "image/upload/ledger.h"
 #include "tessera/base/log.h"
 #include "tessera/inspect/other.h"
+#include "tessera/model/import_task.h"
 #include "tessera/model/reason.h"
 
 /* --- what the pipeline reports -------------------------------------------------------------- */
@@ -18,11 +19,30 @@ static void on_drain(void *arg)
     import_job_run(arg, import_data_continue);
 }
 
+/* Whether the whole file has arrived, and is not the one from which the first disk has come. */
+static bool is_other_archive(const struct import_job *job)
+{
+    uint8_t sha256[32];
+    const struct expected_digest *given = &job->digests.list[0];
+    if (!job->unpack.follows || job->unpack.record == NULL || job->digests.count == 0) {
+        return false;
+    }
+    digest_so_far(job->replay.digest, sha256);
+    return memcmp(given->bytes, sha256, sizeof(sha256)) != 0;
+}
+
 /* Whether the job knows more about a failure than its pipeline, and has put that into @err. */
 static bool explain(struct import_job *job, int status, struct err *err)
 {
     if (status == TSR_ETOOBIG && job->unpack.announced > 0) {
         return quota_check(job->ctx, job->id, job->unpack.announced, err) == TSR_ETOOBIG;
+    }
+    if (status == TSR_EINVAL && is_other_archive(job)) {
+        (void)err_set(err, status,
+                      "The archive has changed since its first disk was imported, so this disk "
+                      "may be of another build. Start over. If its server packs it anew for each "
+                      "request, download it, and upload that file.");
+        return true;
     }
     if (status != TSR_EINVAL || job->other_file[0] == 0 || job->image.signature.size > 0) {
         return false;
@@ -56,9 +76,12 @@ static void on_active(void *arg)
 
 static int activate(struct import_job *job, struct err *err)
 {
-    struct activation a = {
-        .op = "import.finish", .properties = job->unpack.properties, .patient = true};
+    struct import_unpack *u = &job->unpack;
+    struct activation a = {.op = "import.finish", .properties = u->properties, .patient = true};
     (void)err;
+    if (u->record != NULL && json_object_set(u->properties, IMPORT_RECORD, u->record) != 0) {
+        return TSR_ENOMEM;
+    }
     job->state = JOB_FINISHING;
     pipeline_activate(job->pipeline, &a);
     return 0;
@@ -88,8 +111,9 @@ static int check_machine(const struct import_job *job, struct err *err)
         is.name, is.name);
 }
 
-/* A server may answer with its login page, and a broken connection may look like the end of the
- * file. A checksum has been compared by now, and shows that the user wants this very data. */
+/* A server may answer with its login page or a message, and a broken connection may look like the
+ * end of the file. A checksum has been compared by now, and shows that the user wants this very
+ * data. */
 static int check_download(const struct import_job *job, struct err *err)
 {
     const struct inspect *i = pipeline_result(job->pipeline)->inspection.inspect;
@@ -101,6 +125,13 @@ static int check_download(const struct import_job *job, struct err *err)
         return err_set(err, TSR_EMEDIA,
                        "The server has sent an HTML page instead of an image. Perhaps the URL "
                        "leads to a login, or to a page about the file.");
+    }
+    const char *text = import_message_name(&job->download.head, job->replay.stored);
+    if (text != NULL) {
+        return err_set(err, TSR_EMEDIA,
+                       "The server has sent %s instead of an image. If you want that very file, "
+                       "give its checksum, or download it and upload it.",
+                       text);
     }
     if (job->download.end_unproven && inspect_verdict(i)->missing_bytes > 0) {
         return reason_set(err, TSR_EMEDIA, REASON_INCOMPLETE,
@@ -203,6 +234,7 @@ int import_data_open(struct import_job *job, struct err *err)
     job->received = job->replay.verified = job->replay.made = job->replay.stored = 0;
     job->unpack.detected = false;
     buf_clear(&job->unpack.in);
+    buf_clear(&job->download.head);
     return open_input(job, bare && job->detect_format, err);
 }
 
@@ -265,6 +297,10 @@ int import_data_store(struct import_job *job, const void *data, size_t size)
         return 0;
     }
     const char *rest = (const char *)data + known;
+    if (job->kind == IMPORT_WEB &&
+        import_message_keep(&job->download.head, rest, size - known) != 0) {
+        return TSR_ENOMEM;
+    }
     (void)pipeline_store(job->pipeline, rest, size - known);
     return job->spooling ? import_convert_spool(job, rest, size - known) : 0;
 }

@@ -130,8 +130,8 @@ static int staged_image_parse(const json_t *method, struct import_request *out, 
     return 0;
 }
 
-/* Our own members of "method": checksum, checksum_url, staged_image, unpack, disk and
- * detect_format. */
+/* Our own members of "method": checksum, checksum_url, staged_image, unpack, disk, detect_format,
+ * and those that are only recorded. */
 static int options_parse(const json_t *method, struct import_request *out, struct err *err)
 {
     const json_t *value = json_object_get(method, "checksum");
@@ -153,8 +153,11 @@ static int options_parse(const json_t *method, struct import_request *out, struc
     if (rv != 0 || (rv = staged_image_parse(method, out, err)) != 0) {
         return rv;
     }
-    rv = flag_check(method, "unpack", err);
-    return rv != 0 ? rv : flag_check(method, "detect_format", err);
+    static const char *const flags[] = {"unpack", "detect_format", "all_disks"};
+    for (size_t n = 0; n < array_len(flags) && rv == 0; n++) {
+        rv = flag_check(method, flags[n], err);
+    }
+    return rv != 0 ? rv : import_record_check(method, err);
 }
 
 /* Other unknown members are accepted, as Glance does. */

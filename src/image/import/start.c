@@ -108,6 +108,7 @@ static int job_prepare(struct import_job *job, const struct image_import_options
     }
     json_t *command = start_command(job, o, input);
     (void)change_key(o->caller, 0, command, job->start_id); /* otherwise it is random */
+    command = import_record_start(job->id, json_obj(o->body, "method"), q->had_record, command);
     job->start = quota_guard(job->ctx, job->id, q->staged_size, command);
     rv = job->start != NULL ? rv : TSR_ENOMEM;
     return rv == 0 && q->kind == IMPORT_REMOTE ? remote_prepare(job, o->token, q) : rv;
@@ -187,6 +188,7 @@ static int start_checks(struct image_ctx *ctx, const struct image_import_options
     if (rv != 0) {
         return rv;
     }
+    q->had_record = json_str(json_obj(image, "props"), IMPORT_RECORD) != NULL;
     rv = upload_check_free(ctx, o->caller, o->id, err);
     if (rv != 0) {
         return rv;

@@ -157,6 +157,7 @@ static int take_properties(struct import_job *job)
         return rv;
     }
     const json_t *given = json_obj(record, "props");
+    import_record_digest(job, given);
     json_decref(u->properties);
     u->properties = unpack_properties(u->stream, given);
     bool stale = json_str(given, UNPACK_DISKS) != NULL && /* of an import that has failed */

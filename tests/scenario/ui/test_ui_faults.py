@@ -1,5 +1,6 @@
 """The page and the command give a tenant the same answer to "can I use this image?", while data is lost and hosts stop. Needs Chromium."""
 import contextlib
+import hashlib
 import http.server
 import os
 import pty
@@ -15,6 +16,7 @@ from lib.ui_person import Person
 SETTINGS = {"replicas": "1", "write_replicas": "1", "down_ms": "3s", "suspect_ms": "2s", "election_ms": "2s", "import_addresses_allowed": "127.0.0.1/32"}
 MARKS = {"Ready": "active", "Data lost": "data lost", "Unavailable": "unavailable"}
 WORDS = {"Data lost": "The data of this image is lost", "Unavailable": "cannot be downloaded at present"}
+NOTICE = b"Log in to download this file.\n" * 40
 
 
 class FileShare(http.server.BaseHTTPRequestHandler):
@@ -24,7 +26,7 @@ class FileShare(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
         self.send_response(200)
         self.end_headers()
-        self.wfile.write(b"Log in to download this file.\n" * 40)
+        self.wfile.write(NOTICE)
 
 
 class Tenant:
@@ -103,6 +105,7 @@ def web_page(tenant):
     me.click("Import from URL")
     me.page.wait("!!document.querySelector('dialog [name=url]')", 60)
     me.page.fill("URL", f"http://127.0.0.1:{tenant.cluster.settings['import_ports']}/win.iso?dl=0")
+    me.page.fill("Checksum", hashlib.sha256(NOTICE).hexdigest())
     me.click("Import", "dialog footer")
     me.check("an imported text stays above the list as what it is", me.page.wait("document.querySelector('.done')?.innerText.includes('text')", 60))
     me.check("and is not called ready", "is ready" not in me.page.text())

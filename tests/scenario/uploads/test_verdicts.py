@@ -57,6 +57,9 @@ def check_routes(results, routes, samples):
     for name, (data, disk_format, wanted) in samples.items():
         got = {route.__name__: route(data, disk_format)
                for route in (routes.file, routes.pipe, routes.put, routes.pieces, routes.url, routes.location, routes.staged)}
+        for route in ("url", "location") if wanted[1] == "a text" else ():
+            image, said = got.pop(route)
+            results.check(f"{name} is no image at a {route}", image is None and "has sent a text" in said, said)
         results.equal(f"{name}: one verdict", {k: verdict(*v) for k, v in got.items()}, dict.fromkeys(got, wanted))
         flawed = wanted != (True, None, 0) or disk_format == "vhd"  # which Nova refuses
         results.equal(f"{name}: the command speaks of flaws only", [bool(got[k][1]) for k in ("file", "pipe")], [flawed] * 2)

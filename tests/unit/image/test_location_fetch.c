@@ -13,7 +13,7 @@ static const char *sum_of(enum digest_kind kind, size_t bytes)
     static unsigned n;
     uint8_t data[SIZE], sum[DIGEST_MAX];
     for (size_t i = 0; i < SIZE; i++) {
-        data[i] = image_byte(5, i);
+        data[i] = image_byte(WEB_IMAGE, i);
     }
     digest_of(kind, data, SIZE, sum);
     hex_encode(sum, bytes, hex[++n % 2]);

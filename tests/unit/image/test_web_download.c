@@ -47,7 +47,7 @@ static const char *sum_of_data(void)
     static char hex[2 * 64 + 1];
     uint8_t sum[DIGEST_MAX], *data = malloc(SIZE);
     for (size_t i = 0; i < SIZE; i++) {
-        data[i] = image_byte(5, i);
+        data[i] = image_byte(WEB_IMAGE, i);
     }
     digest_of(DIGEST_SHA512, data, SIZE, sum);
     hex_encode(sum, 64, hex);
@@ -224,7 +224,7 @@ static void short_data_is_complete(void **state)
         start(WEB, (struct page[]){{.status = 200, .size = size, .piece = piece}});
         ends("success", "");
         for (size_t i = 0; i < size; i++) {
-            data[i] = image_byte(5, i);
+            data[i] = image_byte(WEB_IMAGE, i);
         }
         digest_of(DIGEST_SHA512, data, size, sum);
         hex_encode(sum, 64, hex);

@@ -11,6 +11,8 @@
 
 /* --- the other servers ------------------------------------------------------------------------ */
 
+enum { WEB_IMAGE = 10 }; /* its first byte shows that it is no text */
+
 enum { ASKED_MAX = 16, PIECE = 1000 };
 
 /* What a server answers. */
@@ -24,7 +26,7 @@ struct page {
     size_t stalls; /* behind so many bytes, until go_on() */
     size_t piece;  /* 0: PIECE */
     bool hides_size;
-    unsigned image; /* 0: 5 */
+    unsigned image; /* 0: WEB_IMAGE */
     int refused;    /* there is not even a request */
 };
 
@@ -79,7 +81,7 @@ static void fetch_run(struct task *task)
     for (size_t i = 0; i < n; i++) {
         data[i] = p->text != NULL   ? (uint8_t)p->text[f->at + i]
                   : p->data != NULL ? p->data[f->at + i]
-                                    : image_byte(p->image > 0 ? p->image : 5, f->at + i);
+                                    : image_byte(p->image > 0 ? p->image : WEB_IMAGE, f->at + i);
     }
     f->at += n;
     f->paused = !f->o.on_data(f->o.arg, data, n) && !f->canceled;

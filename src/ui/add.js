@@ -7,10 +7,11 @@ import { FORMATS } from './fields.js';
 import { inspect } from './file.js';
 import { nameOf, readQuota } from './list.js';
 import { markOf } from './marks.js';
+import { namesakeFields, replacedBy, withReplacement } from './namesakes.js';
 import { mayBe } from './rights.js';
 import { health } from './status.js';
 import { html, labelled, note, nothing, options, say, update } from './ui.js';
-import { asOva, isDescriptor } from './unpack.js';
+import { ONE_DISK, asOva, isDescriptor, recordOf } from './unpack.js';
 import { correctImport, importOf, startImport, startUpload, unfinishedWith } from './upload.js';
 import { bytes } from './words.js';
 import { optional, pause, throwIfStopped } from './work.js';
@@ -83,7 +84,7 @@ const SYSTEMS = {
 };
 
 export function nameField(form) {
-  const typed = (event) => Object.assign(form, { name: event.target.value, named: true });
+  const typed = (event) => (Object.assign(form, { name: event.target.value, named: true }), update());
   return labelled(
     'Name',
     html`<input name="name" required pattern="(?=.*\\S).{0,255}"
@@ -103,9 +104,11 @@ export const visibilityField = (form) =>
 
 function common(form, formats) {
   const unset = ['', form.unpack ? 'As the OVA says, if any' : 'Not specified'];
-  return html`${nameField(form)}
+  const mayBeExport = form.unpack && !ONE_DISK.test(form.file?.name ?? fileNameOf(form.address));
+  return html`${nameField(form)}${form.retries ? nothing : namesakeFields(form, guestOf(form), mayBeExport)}
     <div class="row">
-      ${labelled('Format', select(form, 'format', formats), form.hint?.(form))}${visibilityField(form)}
+      ${labelled('Format', select(form, 'format', formats), form.hint?.(form))}
+      ${replacedBy(form) ? nothing : visibilityField(form)}
     </div>
     <div class="row">
       ${labelled('Firmware', select(form, 'firmware', [unset, ['bios', 'BIOS'], ['uefi', 'UEFI']]))}
@@ -127,7 +130,8 @@ const diskField = (form) =>
   );
 
 function diskChoice(form) {
-  const choice = labelled('If there are several disks', select(form, 'disks', DISKS));
+  const offers = replacedBy(form) ? [['all', 'Ask me, because a version has one disk'], ...DISKS.slice(1)] : DISKS;
+  const choice = labelled('If there are several disks', select(form, 'disks', offers));
   return form.unpack
     ? html`<div class="row">${choice}${form.disks === 'named' ? diskField(form) : nothing}</div>`
     : nothing;
@@ -150,6 +154,8 @@ const fieldsOf = (form) => ({
   visibility: form.visibility,
   ...guestOf(form),
 });
+
+const wantedOf = async (form) => ({ ...(await withReplacement(form, fieldsOf(form))), ...unpackingOf(form) });
 
 /** What the form had that has given an image these fields, and a job this choice of disks. */
 function formOf(fields, { disk = '1', allDisks }) {
@@ -234,7 +240,7 @@ async function examine(form, file) {
 
 /** Another file starts the form anew, except for the visibility. */
 async function take(form, files) {
-  Object.assign(form, blank(), { file: null, files, visibility: form.visibility });
+  Object.assign(form, blank(), { file: null, files, lookup: null, earlier: null, visibility: form.visibility });
   update();
   const taken = await Promise.resolve(files)
     .then((all) => examine(form, fileOf(all)))
@@ -291,9 +297,11 @@ export function openUpload(files = []) {
         @change=${(e) => e.target.files[0] && take(form, [...e.target.files])} />
     </div>
     ${form.file ? fields() : nothing}`;
-  openForm('Upload image', form, text, 'Upload', () =>
-    startUpload(form.file, form.mark, fieldsOf(form), unpackingOf(form)),
-  );
+  openForm('Upload image', form, text, 'Upload', async (signal) => {
+    const wanted = await wantedOf(form);
+    throwIfStopped(signal);
+    startUpload(form.file, form.mark, wanted);
+  });
   if (files.length) {
     take(form, files);
   }
@@ -317,14 +325,20 @@ function typed(form, address) {
   update();
 }
 
+const urlField = (form, hint) =>
+  labelled(
+    'URL',
+    html`<input name="url" type="url" required placeholder="https://" .value=${form.address}
+    @input=${(e) => typed(form, e.target.value)} />`,
+    hint,
+  );
+
 function urlFields(form, formats, hint) {
-  const url = html`<input name="url" type="url" required placeholder="https://" .value=${form.address}
-    @input=${(e) => typed(form, e.target.value)} />`;
   const checksum = html`<input name="checksum" spellcheck="false" autocomplete="off" placeholder="Optional"
     .value=${form.checksum} @input=${(e) => (form.checksum = e.target.value)} />`;
   const unpack = (event) => (Object.assign(form, { unpack: event.target.checked, decided: true }), update());
   const which = 'The SHA-256 or SHA-512 of the published file, or the URL of a list such as SHA256SUMS';
-  return html`${labelled('URL', url, hint)}${common(form, [DETECT, ...choices(formats)])}
+  return html`${urlField(form, hint)}${common(form, [DETECT, ...choices(formats)])}
     ${labelled('Checksum', checksum, which)}
     <label class="tick"><input name="unpack" type="checkbox" .checked=${form.unpack} @change=${unpack} />
       Unpack a compressed file or an archive</label>
@@ -334,8 +348,8 @@ function urlFields(form, formats, hint) {
 export function openUrl() {
   const form = { ...blank(), address: '', checksum: '', unpack: false };
   const text = () => html`<p>The library downloads the image by itself; this page may be closed meanwhile.
-    Further disks of an OVA follow when it is open again.</p>${urlFields(form, offered)}`;
-  const run = (signal) => startImport({ fields: fieldsOf(form), method: methodOf(form), ...unpackingOf(form) }, signal);
+    Further disks of an OVA, and a replacement, follow when it is open again.</p>${urlFields(form, offered)}`;
+  const run = async (signal) => startImport({ method: methodOf(form), ...(await wantedOf(form)) }, signal);
   openForm('Import from URL', form, text, 'Import', run);
 }
 
@@ -349,27 +363,57 @@ const changesOf = (before, after) => [
     .map((key) => ({ op: 'add', path: `/${key}`, value: after[key] })),
 ];
 
+const SECRET_AGAIN = 'If the URL had a password or a signature, enter that again.';
+const lastFailure = (task) =>
+  task?.message ? html`<p>The last import failed: ${inPageWords(task.message)}</p>` : nothing;
+
+/** The image stands for one disk of one archive, so only the way to that archive can be corrected. */
+function retryFurtherDisk(image, disk, method, task) {
+  const form = { address: method.uri ?? '', named: true, decided: true };
+  const which = method.first_image || importOf(image)
+    ? 'The URL must lead to the very file from which the first disk has come.'
+    : 'The hosts have not recorded from which file the first disk has come. Make sure that this is the same one.';
+  const text = () => html`${lastFailure(task)}<p>This image gets disk ${disk}. ${which}</p>
+    ${urlField(form, SECRET_AGAIN)}`;
+  openForm(`Retry the import of ${nameOf(image)}`, form, text, 'Import', async (signal) => {
+    const { checksum, checksum_url, first_image } = method;
+    const same = { checksum, checksum_url, first_image, unpack: true, detect_format: true };
+    const wanted = { method: { name: 'web-download', uri: form.address.trim(), ...same }, disk };
+    await correctImport(image, { ...wanted, fields: { name: image.name } }, signal);
+    say('The import has started');
+  });
+}
+
 /** Imports into the same image again, so that it keeps its ID, properties and members. */
 export async function retryImport({ id }) {
   let image = await call('GET', `/v2/images/${id}`);
   const [job, task] = [importOf(image), await lastTask(id)];
-  const asked = task?.input?.import_req?.method ?? {};
-  const method = job?.method ?? asked;
-  const slot = Object.keys(job?.images ?? {}).find((key) => job.images[key].id === id);
+  const recorded = recordOf(image); // it outlasts the task, but lacks the URL
+  const asked = task?.input?.import_req?.method ?? { ...recorded, ...(recorded.disk && { unpack: true }) };
+  const slot = Object.keys(job?.images ?? {}).find((key) => job.images[key].id === id) ?? 'first';
+  if (slot !== 'first') {
+    retryFurtherDisk(image, slot, { ...job.method, uri: asked.uri ?? job.method.uri }, task);
+    return;
+  }
+  if (asked.first_image || image.name?.endsWith(`-disk${asked.disk}`)) {
+    retryFurtherDisk(image, asked.disk, asked, task);
+    return;
+  }
+  const method = asked.uri ? asked : (job?.method ?? asked);
   const form = {
-    ...formOf(image, slot === 'first' ? job : { disk: slot ?? asked.disk }),
+    ...formOf(image, { disk: asked.disk ?? job?.disk, allDisks: asked.all_disks ?? job?.allDisks ?? !asked.disk }),
+    retries: true,
     address: method.uri ?? '',
-    format: method.detect_format ? '' : (image.disk_format ?? ''),
+    format: method.detect_format || (!method.uri && method.unpack) ? '' : (image.disk_format ?? ''),
     checksum: method.checksum ?? method.checksum_url ?? '',
     unpack: !!method.unpack,
     decided: method.unpack !== undefined,
   };
   let shown = fieldsOf(form);
-  const hint = 'If the URL had a password or a signature, enter that again.';
-  const text = () => html`${task?.message ? html`<p>The last import failed: ${inPageWords(task.message)}</p>` : nothing}
-    ${urlFields(form, [...new Set([...offered, image.disk_format ?? formatOf({})])], hint)}`;
+  const text = () => html`${lastFailure(task)}
+    ${urlFields(form, [...new Set([...offered, image.disk_format ?? formatOf({})])], SECRET_AGAIN)}`;
   openForm(`Retry the import of ${nameOf(image)}`, form, text, 'Import', async (signal) => {
-    const wanted = { method: methodOf(form), ...unpackingOf(form) };
+    const wanted = { method: methodOf(form), fields: fieldsOf(form), ...unpackingOf(form) };
     const formats = { disk_format: image.disk_format, container_format: image.container_format && 'bare' };
     const changes = changesOf({ ...shown, ...formats }, fieldsOf(form));
     if (changes.length) {

@@ -5,17 +5,20 @@
 //
 // Each step first asks the hosts how far it has come. So a job goes on after a failure or a reload, with what stored.js
 // has kept, and it needs the file only while that is not staged.
+//
+// The hosts record on each image which disk of which archive it has, and whose job has asked for it. That record
+// decides whether further disks follow, and from which archive they must come.
 import { call, lastTask } from './api.js';
 import { Failure, unlessGone } from './failure.js';
 import { hasData } from './list.js';
 import { compareMarks, markOf } from './marks.js';
 import { patiently, same, send } from './pieces.js';
+import { withoutSecret } from './stored.js';
 import { notify, say, update } from './ui.js';
-import { furtherDisks } from './unpack.js';
+import { ONE_DISK, furtherDisks, recordOf } from './unpack.js';
 import { newKey, optional, pause, throwIfStopped } from './work.js';
 
 const THE_FILE = ''; // the slot in job.images of a plain upload or an archive; the others are disks
-const ONE_DISK = /\.(img|raw|qcow2|vmdk|vhdx?|vdi|iso)\.(gz|xz|bz2|zst)$/i;
 
 function record(job, changes) {
   Object.assign(job, changes);
@@ -77,7 +80,7 @@ async function quotaAllowsArchive(job) {
 }
 
 async function chooseWay(job) {
-  const wanted = job.allDisks && !ONE_DISK.test(job.mark?.name ?? '') && (await quotaAllowsArchive(job));
+  const wanted = job.allDisks && !ONE_DISK.test(job.mark.name) && (await quotaAllowsArchive(job));
   // A cloud that protects properties may refuse that of the archive.
   const refused = (error) => error.status !== 403 && Promise.reject(error);
   record(job, { shared: !!wanted && !!(await imageFor(job, THE_FILE, archiveFields(job)).catch(refused)) });
@@ -108,12 +111,11 @@ export async function discard(job) {
 
 /** 'same', 'other' or 'unsure': whether this is the file with which the job began. */
 export async function recognize(job, file) {
-  const verdict = job.mark ? compareMarks(job.mark, await markOf(file)) : 'unsure';
+  const verdict = compareMarks(job.mark, await markOf(file));
   if (verdict === 'other' || !(await same(job, file))) {
     return 'other';
   }
-  // Release 1.1.0 stored no mark, so the pieces that have arrived are all that there is to go by.
-  return job.digest || (!job.mark && job.sums?.length) ? 'same' : verdict;
+  return job.digest ? 'same' : verdict;
 }
 
 // ---- a plain file -----------------------------------------------------------------------------
@@ -200,19 +202,37 @@ async function follow(job, id) {
     const task = image.status === 'importing' ? null : await optional(lastTask(id));
     if (task?.status === 'failure') {
       const help = job.method ? 'Correct it, and try again.' : '';
-      throw Object.assign(new Failure(task.message || 'The import failed.', { help }), { image, firstDisk: !job.step });
+      const otherDisk = !job.step && recordOf(image).reason === 'disk_choice';
+      throw Object.assign(new Failure(task.message || 'The import failed.', { help }), { image, otherDisk });
+    }
+    if (task === undefined && image.os_glance_failed_import) {
+      throw Object.assign(new Failure('The import failed, and the hosts no longer know why.'), { image });
     }
     await pause(job.method ? 1500 : 700);
   }
 }
 
-async function importFromFile(job, slot, { disk, fields }) {
+/** The members of `method` that choose a disk. A further one must come from the archive of the `first` image. */
+function diskMembers(job, { disk, first }) {
+  if (!first) {
+    record(job, { run: job.key });
+    // A version has one disk. Without a choice, the hosts refuse an archive that has several.
+    const chosen = disk && !(job.replaces && job.allDisks);
+    return { run: job.run, ...(chosen && { disk, all_disks: !!job.allDisks }) };
+  }
+  const { sha256 } = recordOf(first);
+  const pinned = sha256 && { first_image: first.id, checksum: sha256, checksum_url: undefined };
+  return { disk, detect_format: true, ...pinned };
+}
+
+async function importFromFile(job, slot, wanted) {
+  const { fields } = wanted;
   let image = await read(job, job.images[slot]?.id);
   if (!image || ['queued', 'uploading'].includes(image.status)) {
     const source = await (job.shared ? stage(job, THE_FILE, archiveFields(job)) : stage(job, slot, fields));
     image = await imageFor(job, slot, fields);
     const staged = job.shared && { staged_image: source };
-    const method = { name: 'glance-direct', unpack: true, detect_format: true, disk, ...staged };
+    const method = { name: 'glance-direct', unpack: true, detect_format: true, ...diskMembers(job, wanted), ...staged };
     checkWanted(job);
     await patiently(job, 'POST', `/v2/images/${image.id}/import`, { body: { method }, ms: 20000 });
   }
@@ -220,9 +240,20 @@ async function importFromFile(job, slot, { disk, fields }) {
   return follow(job, image.id);
 }
 
+/** The browser forgets a URL's signature with the tab. The task of the first import has it for two days. */
+export async function recallSecret(job) {
+  const first = job.method.lacksSecret && job.images.first?.id;
+  const { uri, checksum_url } = (first && (await optional(lastTask(first)))?.input?.import_req?.method) || {};
+  const isHidden = `${uri}${checksum_url}`.includes('***');
+  if (uri && !isHidden && withoutSecret(uri) === job.method.uri) {
+    record(job, { method: { ...job.method, uri, checksum_url, lacksSecret: undefined } });
+  }
+}
+
 /** Lets the hosts fetch the job's URL into the image of that slot, which is made if there is none. */
-export async function beginImport(job, slot, { disk, fields }, signal) {
-  const id = job.images[slot]?.id ?? (await imageFor(job, slot, fields, signal)).id;
+export async function beginImport(job, slot, wanted, signal) {
+  const id = job.images[slot]?.id ?? (await imageFor(job, slot, wanted.fields, signal)).id;
+  await recallSecret(job);
   if (job.method.lacksSecret) {
     const error = new Failure('The URL had a password or a signature, which the page has not kept.', {
       help: 'Enter it again.',
@@ -230,7 +261,7 @@ export async function beginImport(job, slot, { disk, fields }, signal) {
     throw Object.assign(error, { lacksSecret: true, image: await read(job, id) });
   }
   checkWanted(job);
-  const method = { ...job.method, ...(disk && { disk }), ...(slot !== 'first' && { detect_format: true }) };
+  const method = { ...job.method, ...diskMembers(job, wanted) };
   await request(job, 'POST', `/v2/images/${id}/import`, { body: { method }, signal, ms: 20000 });
   job.images[slot].begun = true;
   job.keep();
@@ -244,6 +275,32 @@ async function importFromUrl(job, slot, wanted) {
   return follow(job, job.images[slot].id);
 }
 
+/** Whoever has corrected the first import, as in another browser, also takes the steps that follow it. */
+async function isTakenOver(job, first) {
+  const { tasks } = await patiently(job, 'GET', `/v2/images/${first.id}/tasks`);
+  const asked = tasks.find(({ status }) => status === 'success')?.input?.import_req?.method;
+  const known = asked ?? (tasks.length || recordOf(first).disk ? recordOf(first) : job);
+  return known.run !== job.run;
+}
+
+const mixed = (message, help) => Object.assign(new Failure(message, { help }), { onlyAnew: true });
+
+async function importFurther(job, first, { disk, fields }) {
+  const { sha256 } = recordOf(first);
+  if (job.method && !sha256 && !job.method.checksum) {
+    throw mixed(
+      'A host before 2.1 has imported the first disk, and has not recorded from which build.',
+      'Start over when all hosts are upgraded, or import the URL with its checksum.',
+    );
+  }
+  const wanted = { disk, first, fields: { ...fields, disk_format: job.fields.disk_format } };
+  const image = await (job.method ? importFromUrl : importFromFile)(job, disk, wanted);
+  if (sha256 && (recordOf(image).sha256 ?? sha256) !== sha256) {
+    throw mixed(`Somebody has imported another archive into ${image.name}, so the disks may be of two builds.`);
+  }
+  return image;
+}
+
 /** Returns the job's images when all are active. Only the import of the first disk tells which others there are. */
 export async function finish(job) {
   if (!job.disk && !job.method) {
@@ -253,13 +310,13 @@ export async function finish(job) {
   if (!job.method && job.shared === undefined) {
     await chooseWay(job);
   }
-  const importDisk = job.method ? importFromUrl : importFromFile;
-  const images = [await importDisk(job, job.method ? 'first' : job.disk, job)];
-  const others = furtherDisks(images[0], job);
-  for (const [n, { disk, fields }] of others.entries()) {
+  const images = [await (job.method ? importFromUrl(job, 'first', job) : importFromFile(job, job.disk, job))];
+  job.takenOver = await isTakenOver(job, images[0]);
+  const others = job.takenOver ? [] : furtherDisks(images[0], job);
+  for (const [n, other] of others.entries()) {
     job.step = `disk ${n + 2} of ${others.length + 1}`;
     update();
-    images.push(await importDisk(job, disk, { disk, fields: { ...fields, disk_format: job.fields.disk_format } }));
+    images.push(await importFurther(job, images[0], other));
   }
   if (job.shared) {
     const left = (error) => error.status !== 404 && notify(`“${archiveFields(job).name}” is left. ${error.message}`);

@@ -70,6 +70,12 @@ export function failure({ status, text, headers }) {
   return Object.assign(error, { body });
 }
 
+/** Why the hosts have refused an upload in pieces, by its record. */
+export function refusalIn({ error: message, error_reason: reason, error_status: status }) {
+  const error = { message: message ?? 'The library refused the data.', reason };
+  return failure({ status: status ?? 500, text: JSON.stringify({ error }), headers: new Headers() });
+}
+
 /** Another sentence for the same refusal. */
 export const reworded = (error, message, help = '') => new Failure(message, { ...error, help });
 

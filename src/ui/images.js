@@ -57,8 +57,11 @@ export const states = {
 /** An image is queued while its pieces arrive, so this page knows more about its own uploads. */
 function stateOf(image) {
   const job = image.status === 'queued' && jobs.find((j) => j.image === image.id);
-  if (job) {
-    return job.state === 'failed' ? states.upload_failed : states.saving;
+  if (job?.state === 'failed' || job?.refusal) {
+    return states.upload_failed;
+  }
+  if (job && !['broken', 'paused'].includes(job.state)) {
+    return states.saving;
   }
   return states[conditionOf(image)] ?? [isDeleted(image) ? 'Deleted' : image.status, 'off'];
 }

@@ -1,7 +1,7 @@
 // An upload in pieces, to several hosts at a time: what a host that dies, a login that ends or a reload interrupts
 // goes on from the pieces that the library has.
 import { HOME, call, fromHost, proxyGaveUp } from './api.js';
-import { Failure, failure, unlessGone } from './failure.js';
+import { Failure, failure, refusalIn, unlessGone } from './failure.js';
 import { LANES, Lanes } from './lanes.js';
 import { Routes, ask } from './routes.js';
 import { session, waitForLogin } from './session.js';
@@ -271,8 +271,7 @@ export async function send(job) {
   job.keep();
   for (let sealed = false; !job.over; now = await patiently(job, 'GET', path())) {
     if (now.state === 'failed' && sealed) {
-      const error = { message: now.error ?? 'The library refused the data.', reason: now.error_reason };
-      throw failure({ status: now.error_status ?? 500, text: JSON.stringify({ error }), headers: new Headers() });
+      throw refusalIn(now);
     }
     const open = now.state === 'uploading' || now.state === 'failed'; // also after the seal, if a piece was lost
     if (open) {

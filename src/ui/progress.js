@@ -1,13 +1,16 @@
 // The cards of uploads and imports, above the list.
 import { ACTIONS, perform } from './actions.js';
-import { HOME, cutOff, lost, stale } from './api.js';
+import { HOME, call, cutOff, lost, stale } from './api.js';
 import { button, formFor, smallButton, submitButton } from './button.js';
-import { attempt } from './dialog.js';
-import { Failure } from './failure.js';
+import { ask, attempt } from './dialog.js';
+import { Failure, unlessGone } from './failure.js';
+import { previewOf } from './preview.js';
+import { PREVIEWED, asShown } from './shown.js';
 import { health } from './status.js';
 import { html, labelled, note, nothing, problem } from './ui.js';
 import {
-  chooseAgain, chooseDisks, closeJob, continueWith, dropJob, jobs, outcomeOf, pauseJob, resumeJob, startOver,
+  chooseAgain, chooseDisks, closeJob, continueWith, dropJob, imagesOf, importAnew, jobs, outcomeOf, pauseJob, resumeJob,
+  startOver,
 } from './upload.js';
 import { bytes, of, span } from './words.js';
 
@@ -38,7 +41,8 @@ function rateOf(job) {
     return `The hosts are unpacking ${job.step || 'it'}`;
   }
   if (job.still) {
-    return 'Waits for the hosts or the network; it goes on by itself';
+    const why = answer === 'partly' ? `, because ${reason}` : ' for the hosts or the network';
+    return `Waits${why}; it goes on by itself`;
   }
   return job.rate ? `${bytes(job.rate)}/s, ${span((job.size - job.sent) / job.rate)} left` : '';
 }
@@ -83,7 +87,7 @@ function legend(job) {
     (r, n) =>
       r.worked || (r.direct && r.answers) || job.at.includes(n) || [...job.under.values()].some((u) => u.host === n),
   );
-  const failing = routes.filter((r) => r.failures && (!r.answers || r.restsUntil > Date.now()));
+  const failing = routes.filter((r) => r.failures && r.silent && (!r.answers || r.restsUntil > Date.now()));
   const away = failing.filter((r) => r.worked || r.url === HOME);
   const hidden = failing.filter((r) => r.direct && !away.includes(r));
   const names = (some) => some.map(name).join(', ');
@@ -108,12 +112,21 @@ const fileField = (job, take) =>
   html`<input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} ?disabled=${job.comparing}
     @change=${({ target: { files } }) => files[0] && attempt(() => take(job, [...files]))} />`;
 
+/** Other refusals, as for lack of room, may pass, and what was sent is then still of use. */
+const isAboutTheFile = ({ status }) => [400, 415].includes(status);
+
+const refusedCard = (job) => html`${problem(job.refusal)}
+  <p>The hosts have refused this upload. Choose a file to start over.</p>${fileField(job, startOver)}`;
+
 function brokenCard(job) {
+  if (job.refusal && !job.error && isAboutTheFile(job.refusal)) {
+    return refusedCard(job);
+  }
   const what = job.upload ? 'What was sent is kept for a day; choose' : 'Choose';
-  const file = `the same file again${job.mark ? ` (${job.mark.name})` : ''}`;
+  const file = `the same file again (${job.mark.name})`;
   const doubt = `The page cannot tell whether ${job.doubtful?.name} is the file with which the upload began.`;
-  return html`${problem(job.error)}
-    <p>This upload was interrupted. ${what} ${file},
+  return html`${problem(job.error ?? job.refusal)}
+    <p>This upload ${job.refusal ? 'has failed' : 'was interrupted'}. ${what} ${file},
       ${job.disk ? 'or the same files of a folder, ' : ''}and it goes on.</p>
     ${fileField(job, chooseAgain)} <span role="status">${job.comparing ? 'Comparing it with what was sent' : ''}</span>
     ${
@@ -130,21 +143,31 @@ function brokenCard(job) {
 /** Without a descriptor, the hosts cannot tell which files of an archive are its disks. */
 function disksField(job) {
   const submit = ({ disks }) => chooseDisks(job, disks.split(',').map((name) => name.trim()).filter(Boolean));
-  const field = html`<input name="disks" required pattern=".*[^\\s,].*" placeholder="system.qcow2, data.qcow2" />`;
-  const label = 'Disks to import, by their file names and with commas between them';
-  return formFor(submit, [labelled(label, field), submitButton('Import these', { look: 'btn' })], 'inline');
+  const [label, pattern, example] = job.replaces
+    ? ['Disk to import, by its file name', '[^,]*[^\\s,][^,]*', 'system.qcow2']
+    : ['Disks to import, by their file names and with commas between them', '.*[^\\s,].*', 'system.qcow2, data.qcow2'];
+  const field = html`<input name="disks" required pattern=${pattern} placeholder=${example} />`;
+  const send = submitButton(job.replaces ? 'Import it' : 'Import these', { look: 'btn' });
+  return formFor(submit, [labelled(label, field), send], 'inline');
 }
 
 const failedCard = (job) => html`${problem(job.error)}${job.error.changed ? fileField(job, startOver) : nothing}
-  ${job.error.firstDisk && job.disk ? disksField(job) : nothing}`;
+  ${job.error.otherDisk ? disksField(job) : nothing}`;
 
 const sendingCard = (job) =>
   html`${job.state === 'sending' ? problem(job.full ?? (job.lanes?.stuck && tooSlow(job))) : nothing}
   ${strip(job)}${legend(job)}`;
 
-/** An upload that waits may have been sent nearly whole before. */
+/** An upload that waits or has failed may have been sent nearly whole, and that may still be of use. */
+function hasSomethingToLose({ state, sent, upload, error }) {
+  if (state === 'failed') {
+    return upload && !error.changed && !isAboutTheFile(error);
+  }
+  return state !== 'waiting' || sent > 0 || upload;
+}
+
 const beforeCancel = (job) =>
-  (job.state === 'waiting' ? job.sent > 0 || job.upload : job.state !== 'failed') && {
+  hasSomethingToLose(job) && {
     title: `Cancel the upload of ${job.fields.name}?`,
     text: html`<p>What was sent is deleted${job.allDisks ? ', except for disks that are ready' : ''}.
       The file on this computer stays as it is.</p>`,
@@ -170,26 +193,50 @@ const uploadCard = (job) => html`<section class="card up" aria-label=${`Upload o
   ${({ failed: failedCard, broken: brokenCard }[job.state] ?? sendingCard)(job)}
 </section>`;
 
+/** An archive that was replaced cannot be finished, so the disks of the former build must go. */
+async function askToImportAnew(job) {
+  const images = await imagesOf(job);
+  const remove = async (signal) => {
+    for (const image of [...images].reverse()) {
+      const request = (headers) => call('DELETE', `/v2/images/${image.id}`, { headers, signal });
+      await asShown(image, PREVIEWED, request).catch(unlessGone);
+    }
+  };
+  ask({
+    title: `Import all disks of ${job.fields.name} again?`,
+    text: html`<p>These images are deleted, and the disks come from the file that is at the URL now.</p>
+      ${previewOf(images)}`,
+    yes: 'Delete and start over',
+    bad: true,
+    run: (values, signal) => importAnew(job, () => remove(signal), signal),
+  });
+}
+
 /** The row of its image shows how far an import is. It needs a card only if it has failed, or needs the page. */
 function importCard(job) {
   const failed = job.state === 'failed';
   const retry = job.error?.image
     ? smallButton(ACTIONS.retry.label, () => perform(ACTIONS.retry, job.error.image))
     : smallButton('Try again', () => resumeJob(job));
-  const doing = `Importing ${job.step || 'the first disk'}. Further disks follow while this page is open`;
-  return !failed && !job.allDisks
+  const anew = job.step ? smallButton('Start over…', () => askToImportAnew(job)) : nothing;
+  const dismiss = smallButton('Dismiss', () => closeJob(job));
+  const doing = job.replaces
+    ? 'Importing. It replaces the listed version while this page is open'
+    : `Importing ${job.step || 'the first disk'}. Further disks follow while this page is open`;
+  return !failed && !job.allDisks && !job.moreDisks?.length && !job.replaces
     ? nothing
     : html`<section class="card up" aria-label=${`Import of ${job.fields.name}`}>
     <div class="t"><b dir="auto">${job.fields.name}</b><span class="sp"></span>
       <span class="mut">${failed ? job.step && `Not imported: ${job.step}` : doing}</span>
-      ${failed ? [retry, smallButton('Dismiss', () => closeJob(job))] : nothing}</div>
-    ${failed ? problem(job.error) : nothing}</section>`;
+      ${failed ? [job.error.onlyAnew ? nothing : retry, anew, dismiss] : nothing}</div>
+    ${failed ? [problem(job.error), job.error.otherDisk ? disksField(job) : nothing] : nothing}</section>`;
 }
 
 const doneCard = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
-  <div class="marked"><b dir="auto">${job.fields.name}</b> ${outcomeOf(job.flaws)}<span class="sp"></span>
+  <div class="marked"><b dir="auto">${job.fields.name}</b> ${outcomeOf(job)}<span class="sp"></span>
+    ${job.unlisted ? smallButton(ACTIONS.replace.label, () => perform(ACTIONS.replace, job.made)) : nothing}
     ${smallButton('Close', () => closeJob(job))}</div>
-  ${job.flaws.map((flaw) => note(`${flaw}.`))}${job.report || nothing}</section>`;
+  ${problem(job.unlisted)}${job.flaws.map((flaw) => note(`${flaw}.`))}${job.report || nothing}</section>`;
 
 export const uploads = () =>
   jobs.map((job) => (job.state === 'done' ? doneCard : job.method ? importCard : uploadCard)(job));

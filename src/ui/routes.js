@@ -3,7 +3,7 @@
 // Sending to several hosts at once is faster, but their own addresses often do not work: the browser may not trust their
 // certificates, and a firewall, NAT or an SSH tunnel may hide them. So such an address gets pieces only after it has answered,
 // and no piece waits for that answer. The page's own address takes the pieces while no other one does.
-import { HOME, unreached } from './api.js';
+import { HOME, fromHost, unreached } from './api.js';
 import { session } from './session.js';
 import { optional, pause } from './work.js';
 
@@ -17,7 +17,16 @@ export async function ask(url, token, ms = 5000) {
   return (await optional(fetch(`${url}/v1/endpoints`, init)))?.status ?? 0;
 }
 
-/** A route is {url, direct, answers, worked, failures, restsUntil, asking}. It is `direct` if it is a host's own address. */
+/** This needs no login, so a host also answers while it waits for Keystone. */
+async function isSilent(url) {
+  const reply = await optional(fetch(`${url}/health/service`, { credentials: 'omit', signal: AbortSignal.timeout(5000) }));
+  return !reply || !fromHost(reply);
+}
+
+/**
+ * A route is {url, direct, answers, worked, failures, silent, restsUntil, asking}. It is `direct` if it is a host's own
+ * address, and `silent` if no host was there after its last failure.
+ */
 export class Routes {
   /** The page's own address is always among them. Routes are only added, so their positions stay. */
   all = [];
@@ -72,6 +81,7 @@ export class Routes {
     route.answers = home;
     route.restsUntil = Date.now() + (home ? REST : Math.min(REST * 2 ** route.failures, REST_MAX));
     route.failures++;
+    isSilent(route.url).then((silent) => (route.silent = silent));
   }
 
   delivered(route) {

@@ -7,19 +7,14 @@ const SECRET_URL = 'tessera.url.'; // before a job's key
 /**
  * fields: of the image; mark: of the file (marks.js); method: of the import from a URL; disk, allDisks, moreDisks:
  * what the hosts are to unpack; images: {slot: {key, id, begun}}; image: the one that gets the file; staged: it has
- * exactly the file; shared: it is an archive's own image.
+ * exactly the file; shared: it is an archive's own image; run: what its imports have told the hosts (export.js);
+ * replaces: the ID of the listed version.
  */
 const STORED_MEMBERS = `fields size mark method disk allDisks moreDisks shared images image upload piece chunk digest
-  staged`.split(/\s+/);
+  staged run replaces`.split(/\s+/);
 
 /** A URL may have a password or a signature, which must not stay in the browser after the tab is closed. */
 export const withoutSecret = (url) => url?.replace(/\/\/[^/?#]*@/, '//').replace(/[?#].*/, '');
-
-/** Release 1.1.0 stored a plain upload as its name under the upload's ID, and a packed one as `packed`. */
-export function jobOfEntry(key, { user, project, job, name, packed }) {
-  const old = packed ? { images: { [packed.disk]: { id: key } }, ...packed } : { fields: { name }, upload: key };
-  return { images: {}, ...(job ?? old), key, user, project };
-}
 
 const storedEntries = () => parsed(localStorage.getItem(STORED_JOBS)) ?? {};
 const storeEntry = (key, entry) =>
@@ -41,8 +36,9 @@ export function unstoreJob({ key }) {
 }
 
 export function storedJobs() {
-  return Object.entries(storedEntries()).map(([key, entry]) => {
-    const job = jobOfEntry(key, entry);
+  const entries = Object.entries(storedEntries()).filter(([, entry]) => entry.job);
+  return entries.map(([key, { user, project, job: members }]) => {
+    const job = { images: {}, ...members, key, user, project };
     const whole = job.method?.lacksSecret && parsed(sessionStorage.getItem(SECRET_URL + key));
     return whole ? { ...job, method: whole } : job;
   });

@@ -32,6 +32,9 @@ function member(file) {
   return [header(pax.length, 'x'), pax, padding(pax.length), header(file.size, '0'), file, padding(file.size)];
 }
 
+/** By its name, such a file is a compressed disk, and no archive. */
+export const ONE_DISK = /\.(img|raw|qcow2|vmdk|vhdx?|vdi|iso)\.(gz|xz|bz2|zst)$/i;
+
 export const isDescriptor = (file) => /\.ovf$/i.test(file.name);
 const rank = (file) => [/\.ovf$/i, /\.mf$/i, /./].findIndex((ending) => ending.test(file.name));
 
@@ -40,6 +43,9 @@ export const asOva = (files) => new File([...[...files].sort((a, b) => rank(a) -
   { lastModified: Math.max(...files.map((file) => file.lastModified)) });
 
 // ---- what the hosts have made of it -----------------------------------------------------------
+
+/** {disk, sha256, reason, run, all_disks, first_image, checksum}: what the hosts have recorded of the image's last import. */
+export const recordOf = (image) => parsed(image.os_glance_import_archive) ?? {};
 
 /** The disks of the image's OVA, if it has several. Users can write any text into a property. */
 function disksOf(image) {

@@ -1,7 +1,7 @@
 // The queue of uploads and imports, which go on while one works elsewhere. All belong to the page's user and project.
 // Files are sent one after the other. export.js has the steps of a job, and progress.js its card.
 import { call } from './api.js';
-import { Failure, reworded, unlessGone } from './failure.js';
+import { Failure, refusalIn, reworded, unlessGone } from './failure.js';
 import { flawOf, hasData, nameOf, readQuota, reread } from './list.js';
 import { guardLeaving } from './login.js';
 import { compareMarks, markOf } from './marks.js';
@@ -48,13 +48,16 @@ function claim(job) {
   if (job.release || !navigator.locks) {
     return true;
   }
-  return new Promise((resolve) =>
+  // A second request before the browser has answered would find the lock taken.
+  job.claiming ??= new Promise((resolve) =>
     navigator.locks.request(job.key, { ifAvailable: true }, (lock) => {
+      job.claiming = null;
       const kept = lock && new Promise((release) => (job.release = release));
       resolve(!!lock);
       return kept;
     }),
   );
+  return job.claiming;
 }
 
 function unclaim(job) {
@@ -89,16 +92,34 @@ function newJob(members) {
 
 // ---- running ----------------------------------------------------------------------------------
 
-export const outcomeOf = (flaws) => (flaws.length ? 'is stored, but a VM will probably not start from it' : 'is ready');
+export function outcomeOf({ flaws, unlisted }) {
+  if (unlisted) {
+    return 'is stored, but stays hidden';
+  }
+  return flaws.length ? 'is stored, but a VM will probably not start from it' : 'is ready';
+}
 
-/** Says that the images have their data. Flaws, and what an import has set and dropped, stay above the list. */
-async function announce([first, ...others]) {
+/**
+ * Says that the images have their data. Flaws, and what an import has set and dropped, stay above the list.
+ * So does `unlisted`, the reason why a new version has not replaced the listed one.
+ */
+async function announce([first, ...others], unlisted) {
   const report = (await import('./unpack.js')).importReport(first);
   const flaws = [flawOf(first), ...others.map((i) => flawOf(i) && `${nameOf(i)}: ${flawOf(i)}`)].filter(Boolean);
-  if (flaws.length || report) {
-    jobs.push({ fields: { name: nameOf(first) }, state: 'done', flaws, report });
+  const done = { fields: { name: nameOf(first) }, state: 'done', flaws, report, unlisted, made: first };
+  if (flaws.length || report || unlisted) {
+    jobs.push(done);
   }
-  say(`${nameOf(first)} ${outcomeOf(flaws)}`);
+  say(`${nameOf(first)} ${outcomeOf(done)}`);
+}
+
+/** Returns why the job's image has not replaced the listed version, if it was to do that. */
+async function failedSwitch(job, image) {
+  if (!job.replaces || job.takenOver || job.over || !image.os_hidden) {
+    return null;
+  }
+  const { replaceWith } = await import('./namesakes.js');
+  return replaceWith(image, job.replaces).then(() => null, (refusal) => refusal);
 }
 
 /** The limit on uploads at a time is refused like a full quota, but deleting images does not help against it. */
@@ -115,12 +136,14 @@ function startAfresh(job) {
   job.keep();
 }
 
+const imageOrNull = (id) => call('GET', `/v2/images/${id}`, { quiet: true }).catch(unlessGone);
 const imageIdsOf = (job) => Object.values(job.images).flatMap(({ id }) => id ?? []);
 
 async function noteFailure(job, error) {
   if (error.needsFile) {
     job.state = 'broken';
     unclaim(job);
+    job.refusal = await optional(readRefusal(job));
   } else if (job.over) {
     job.state = 'paused'; // or given up, and then it is not shown
   } else if (error.status === 404 && job.method) {
@@ -139,12 +162,14 @@ async function runJob(job) {
     if (!(await claim(job))) {
       throw Object.assign(new Failure('Another tab is continuing this upload.'), { elsewhere: true });
     }
-    const { images, image, upload, digest, staged, shared } = storedJobs().find(({ key }) => key === job.key) ?? job;
-    Object.assign(job, job.fromStore && { images, image, upload, digest, staged, shared, fromStore: false });
+    const stored = storedJobs().find(({ key }) => key === job.key) ?? job;
+    const { images, image, upload, digest, staged, shared, run } = stored;
+    Object.assign(job, job.fromStore && { images, image, upload, digest, staged, shared, run, fromStore: false });
     const made = await (await steps()).finish(job);
     if (jobs.includes(job)) {
+      const unlisted = await failedSwitch(job, made[0]);
       endJob(job);
-      await announce(made);
+      await announce(made, unlisted);
     }
   } catch (error) {
     await noteFailure(job, error);
@@ -178,7 +203,7 @@ export function pauseJob(job) {
 export async function resumeJob(job) {
   await job.running; // it may still be ending
   if (['adopted', 'broken', 'paused', 'failed'].includes(job.state)) {
-    Object.assign(job, { state: 'waiting', error: null, full: null, marks: [], over: false });
+    Object.assign(job, { state: 'waiting', error: null, refusal: null, full: null, marks: [], over: false });
     runNext();
   }
 }
@@ -209,7 +234,7 @@ export const closeJob = (job) => (job.key ? endJob(job) : unlist(job));
 
 // ---- files ------------------------------------------------------------------------------------
 
-const choicesOf = (job) => JSON.stringify([job.fields, job.disk, job.allDisks]);
+const choicesOf = (job) => JSON.stringify([Object.entries(job.fields).sort(), job.disk, job.allDisks, job.replaces]);
 
 /** The uploads that have stopped, or still lack their file, and which began with the file that has this mark. */
 export const unfinishedWith = (mark) =>
@@ -221,9 +246,12 @@ export const unfinishedWith = (mark) =>
       compareMarks(job.mark, mark) === 'same',
   );
 
-/** With @unpacking, {disk, allDisks}, the hosts unpack the file. The same file and choices continue an earlier job. */
-export function startUpload(file, mark, fields, unpacking = {}) {
-  const job = newJob({ ...unpacking, file, mark, size: file.size, fields, state: 'waiting' });
+/**
+ * `wanted` is {fields, replaces, disk, allDisks}. With a disk, the hosts unpack the file. The same file and choices
+ * continue an earlier job.
+ */
+export function startUpload(file, mark, wanted) {
+  const job = newJob({ ...wanted, file, mark, size: file.size, state: 'waiting' });
   const earlier = unfinishedWith(mark).find((other) => choicesOf(other) === choicesOf(job));
   if (earlier) {
     earlier.file = file;
@@ -255,7 +283,7 @@ export async function chooseAgain(job, files) {
     const file = await oneFileOf(files);
     const verdict = await (await steps()).recognize(job, file);
     if (verdict === 'other') {
-      const which = `${job.mark?.name ?? 'the one'} of ${bytes(job.size)}`;
+      const which = `${job.mark.name} of ${bytes(job.size)}`;
       const help = `Choose ${which}, with which the upload began, or give up and start over.`;
       throw new Failure('This is another file, or it was changed.', { help });
     }
@@ -267,24 +295,30 @@ export async function chooseAgain(job, files) {
   update();
 }
 
+const wantedBy = ({ fields, replaces, disk, allDisks, moreDisks }) => ({ fields, replaces, disk, allDisks, moreDisks });
+
 export async function startOver(job, files) {
   const file = await oneFileOf(files);
   const mark = await markOf(file);
   await dropJob(job);
-  startUpload(file, mark, job.fields, { disk: job.disk, allDisks: job.allDisks });
+  startUpload(file, mark, wantedBy(job));
 }
 
 /** Names the disks of an archive whose import has failed. The file is not sent again if the hosts still have it. */
 export function chooseDisks(job, [disk, ...moreDisks]) {
-  const { [job.disk]: first, ...others } = job.images;
-  Object.assign(job, { disk, moreDisks, allDisks: false, images: { ...others, ...(first && { [disk]: first }) } });
+  const { [job.method ? 'first' : job.disk]: first, ...others } = job.images;
+  const again = first && { [job.method ? 'first' : disk]: { ...first, begun: false } };
+  Object.assign(job, { disk, moreDisks, allDisks: false, images: { ...others, ...again } });
   job.keep();
   return resumeJob(job);
 }
 
 // ---- URLs -------------------------------------------------------------------------------------
 
-/** `wanted` is {fields, method, disk, allDisks}. Resolves when the import runs. If it is refused, no image is left. */
+/**
+ * `wanted` is {fields, method, replaces, disk, allDisks}. Resolves when the import runs. If it is refused, no image is
+ * left.
+ */
 export async function startImport(wanted, signal) {
   const { beginImport, discard } = await steps();
   const job = newJob({ ...wanted, state: 'waiting' });
@@ -299,7 +333,7 @@ export async function startImport(wanted, signal) {
     endJob(job);
     throw refusal;
   }
-  if (signal.aborted) {
+  if (signal?.aborted) {
     notify(`The import of ${job.fields.name} had begun before you canceled. You can cancel it under Activity.`);
   }
   jobs.push(job);
@@ -309,16 +343,34 @@ export async function startImport(wanted, signal) {
 
 export const importOf = (image) => jobs.find((job) => job.method && imageIdsOf(job).includes(image.id));
 
-/** Imports into the image of a failed import again. `wanted` is {method, disk, allDisks}. */
-export async function correctImport(image, { method, disk, allDisks }, signal) {
-  const { name, disk_format } = image;
+/** The job's images as they are now, without those that were deleted. */
+export const imagesOf = async (job) => (await each(imageIdsOf(job), imageOrNull)).filter(Boolean);
+
+/** Imports all disks of the job's URL anew, after remove() has deleted the images that it has made. */
+export async function importAnew(job, remove, signal) {
+  await (await steps()).recallSecret(job);
+  if (job.method.lacksSecret) {
+    throw new Failure('The URL had a password or a signature, which the page has not kept.', {
+      help: 'Delete these images, and import the URL again.',
+    });
+  }
+  await remove();
+  endJob(job);
+  await reread(imageIdsOf(job));
+  await startImport({ ...wantedBy(job), method: job.method }, signal);
+}
+
+/** Imports into the image of a failed import again. `wanted` is {method, fields, disk, allDisks}. */
+export async function correctImport(image, { method, fields, disk, allDisks }, signal) {
   const earlier = importOf(image);
   const job = earlier ?? newJob({ images: { first: { id: image.id } }, state: 'failed' });
   const slot = Object.keys(job.images).find((key) => job.images[key].id === image.id);
-  const chosen = slot === 'first' && { disk, allDisks, fields: { name, disk_format } };
+  const moreDisks = disk === job.disk ? job.moreDisks : [];
+  const chosen = slot === 'first' && { disk, allDisks, moreDisks, fields: { ...job.fields, ...fields } };
+  const first = slot !== 'first' && (await call('GET', `/v2/images/${job.images.first.id}`));
   const corrected = { ...job, method, ...chosen, keep: () => {} };
-  await (await steps()).beginImport(corrected, slot, { disk }, signal);
-  Object.assign(job, { method }, chosen).keep();
+  await (await steps()).beginImport(corrected, slot, { disk, first }, signal);
+  Object.assign(job, { method, run: corrected.run }, chosen).keep();
   if (!earlier) {
     jobs.push(job);
   }
@@ -327,19 +379,14 @@ export async function correctImport(image, { method, disk, allDisks }, signal) {
 
 // ---- after a reload ---------------------------------------------------------------------------
 
-const imageOrNull = (id) => call('GET', `/v2/images/${id}`, { quiet: true }).catch(unlessGone);
-
-/** The rest of a plain upload of which release 1.1.0 has stored only the name. Returns false if it is over. */
-async function completeOld(job) {
-  const upload = await call('GET', `/v1/uploads/${job.upload}`).catch(unlessGone);
-  const image = upload && (await imageOrNull(upload.image));
-  if (image) {
-    const { name, disk_format, container_format, visibility } = image;
-    const fields = { name, disk_format, container_format, visibility };
-    Object.assign(job, { fields, image: image.id, images: { '': { id: image.id } }, size: upload.size });
-    Object.assign(job, { piece: upload.piece_bytes, chunk: upload.digest_chunk_bytes }).keep();
+/** Why the hosts have refused what the job has sent, or nothing. After a reload, only they know it. */
+async function readRefusal({ upload, image }) {
+  if (upload) {
+    const found = await call('GET', `/v1/uploads/${upload}`, { quiet: true }).catch(unlessGone);
+    return found?.state === 'failed' && refusalIn(found);
   }
-  return !!image;
+  const about = image && (await call('GET', `/v1/images/${image}/about`, { quiet: true }).catch(unlessGone));
+  return about?.import_failure && new Failure(about.import_failure);
 }
 
 /** A job that rests must not promise to go on if its images were deleted, or completed by somebody else. */
@@ -364,15 +411,18 @@ async function checkResting(job) {
     resumeJob(job);
   } else if (!job.disk && !job.method && !job.file && hasData(images[0])) {
     endJob(job);
+    if (job.replaces && images[0].os_hidden) {
+      await announce(images, new Failure('The page was closed before it could replace the listed version.'));
+    }
+  } else if (state === 'broken') {
+    job.refusal = await readRefusal(job);
   }
 }
 
 async function adopt(stored) {
   const goesOn = stored.method || (stored.disk && imageIdsOf(stored).length); // the hosts may have all that they need
   const job = newJob({ ...stored, state: goesOn ? 'adopted' : 'broken', fromStore: true });
-  if (!job.size && !job.method && !(await completeOld(job))) {
-    endJob(job);
-  } else if (job.user === session?.user.id && !jobs.some(({ key }) => key === job.key)) {
+  if (job.user === session?.user.id && !jobs.some(({ key }) => key === job.key)) {
     jobs.push(job);
     await optional(checkResting(job));
     if (jobs.includes(job) && goesOn) {

@@ -9,10 +9,11 @@ import { formatAddress, oneOf, parseAddress } from '../../src/ui/address.js';
 import { checksumFor } from '../../src/ui/checksum.js';
 import { PAGE_WORDS, failure, ifTaken, inPageWords, loginFailure } from '../../src/ui/failure.js';
 import { NOT_COPIED, ambiguousNames, copiedProperties, isReserved, propertiesOf } from '../../src/ui/fields.js';
+import { isDescribed, unstatedSettings } from '../../src/ui/machine.js';
 import { compareMarks, samplesOf } from '../../src/ui/marks.js';
 import { projectsCalled, withLabels } from '../../src/ui/names.js';
 import { shLogin } from '../../src/ui/shell.js';
-import { jobOfEntry, withoutSecret } from '../../src/ui/stored.js';
+import { withoutSecret } from '../../src/ui/stored.js';
 import { bytes, count, hasWord, of, searchable, span } from '../../src/ui/words.js';
 import { each, inParts, optional, pause } from '../../src/ui/work.js';
 
@@ -157,10 +158,18 @@ test('a file is the same only if that is certain, or if nothing suggests another
     assert.deepEqual([samplesOf(2 ** 40)[0][0], samplesOf(2 ** 40).at(-1)[1]], [0, 2 ** 40]);
 });
 
-test('the jobs that release 1.1.0 has stored are read, and no secret of a URL is stored', () => {
-    assert.equal(jobOfEntry('u', { name: 'a' }).upload, 'u');
-    assert.deepEqual(jobOfEntry('k', { packed: { disk: '1', images: { 1: { id: 'i' } } } }).images, { 1: { id: 'i' } });
+test('no secret of a URL is stored', () => {
     assert.equal(withoutSecret('https://ann:p@ss@example.org/a@b.ova?signature=1'), 'https://example.org/a@b.ova');
+});
+
+test('a new version must state each setting in which the listed one differs from Nova’s default', () => {
+    const unstated = (listed, next) => unstatedSettings(listed, next).map(({ key }) => key);
+    const listed = { hw_firmware_type: 'uefi', hw_disk_bus: 'sata', architecture: 'aarch64' };
+    assert.deepEqual(unstated(listed, {}), Object.keys(listed));
+    assert.deepEqual(unstated(listed, { hw_firmware_type: 'bios', hw_architecture: 'x86_64' }), ['hw_disk_bus']);
+    assert.deepEqual(unstated({ hw_firmware_type: 'BIOS', hw_disk_bus: 'virtio', architecture: 'amd64' }, {}), []);
+    assert.ok(isDescribed({ tessera_import_notes: 'Set: hw_disk_bus=sata.' }));
+    assert.ok(!isDescribed({ tessera_import_notes: 'Changed: the header of the VMDK.' }));
 });
 
 test('a short word is not found inside an ID', () => {

@@ -1,6 +1,5 @@
 """The page says "ready" only if the image has exactly the file: after a reload with nearly the same file, when the file changes
 unnoticed by the browser, and when another client replaces a piece."""
-import json
 import os
 import sys
 import tempfile
@@ -9,7 +8,7 @@ import lib
 from lib import browser
 from lib.exact_uploads import PIECE, Site, md5_of, poke
 from lib.ui_person import Person, image_named
-from lib.ui_uploads import upload
+from lib.ui_uploads import reload, upload
 
 LONG_ONLY = True
 # A request waits while `hold` names it.
@@ -41,9 +40,9 @@ class OwnSite(Site):
         image = image_named(self.cluster, name)["id"]
         return next(u["id"] for u in self.call("GET", "/v1/uploads")[1]["uploads"] if u["image"] == image)
 
-    def named_file(self, name):
+    def named_file(self, name, *size):
         path = os.path.join(self.folder, name + ".raw")
-        os.rename(self.file(), path)
+        os.rename(self.file(*size), path)
         return path
 
 
@@ -53,12 +52,10 @@ def is_ready(me, name, path):
 
 
 def after_a_reload(me, site):
-    page, path, nearly = me.page, site.file(8 * PIECE + 100), site.file(8 * PIECE + 100)
+    page, path, nearly = me.page, site.named_file("reloaded", 8 * PIECE + 100), site.file(8 * PIECE + 100)
     poke(nearly, 8 * PIECE + 1)
-    site.begun("reloaded", path, range(9))
-    kept = {site.upload_of("reloaded"): {"name": "reloaded", "user": page.js("JSON.parse(sessionStorage.tessera).user.id")}}
-    page.js(f"localStorage['tessera.uploads'] = {json.dumps(json.dumps(kept))}")
-    page.call("Page.reload")
+    hold(me, "seal", path, "reloaded")
+    reload(page)
     me.sees("This upload was interrupted.", 60)
     page.choose_file(".up input[type=file]", nearly)
     if me.sees("This is another file", 100):
@@ -100,6 +97,7 @@ def run(cluster, results):
         site, me = OwnSite(cluster, results, folder), Person(b, cluster, results)
         me.page.call("Page.addScriptToEvaluateOnNewDocument", source=HOOKS)
         me.log_in_as("admin")
+        me.page.js(HOOKS)
         after_a_reload(me, site)
         changed_unnoticed(me, site)
         replaced(me, site, "replaced")

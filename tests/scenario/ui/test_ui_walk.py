@@ -2,11 +2,13 @@
 
 After each step, the page shows what the API has, a reload changes nothing, and no success was reported without a 2xx. No change begins
 after Cancel, a double click has one effect, an answer changes only what its question has shown although a colleague works in a second
-browser, and no token works after a logout. The walk knows only what a user sees, so it also judges the page of another release.
+browser, the disks of an import are of one build, and no token works after a logout.
+The walk knows only what a user sees, so it also judges the page of another release.
 SEED repeats a run, STEPS=NAME,NAME takes only those steps, and LONG=1 walks further.
 Each fault costs the whole patience, so the walk reports it once and goes on to find others.
 """
 import contextlib
+import functools
 import os
 import random
 import re
@@ -14,6 +16,8 @@ import sys
 
 import lib
 from lib import browser, machines, ui_hosts
+from lib.builds import Build, Vendor
+from lib.ui_imports import await_end, begin_import, card, images_of, sums_of
 from lib.ui_tenants import Team, User
 
 ROUNDS = 20 if lib.LONG else 2  # each has every kind of step once
@@ -46,8 +50,9 @@ SEEN = """(() => {
 
 
 class Walk:
-    def __init__(self, b, cluster, site, results, rng):
+    def __init__(self, b, cluster, site, results, rng, vendor):
         self.browser, self.site, self.operator = b, site, Team(cluster, "operator", "admin")
+        self.vendor = vendor
         self.results, self.rng, self.numbers = results, rng, iter(range(10 ** 6))
         self.shop, self.partner, self.other = (Team(cluster, name) for name in ("shop", "partner", "other"))
         self.shop.role("PUT", "member", self.other.id)
@@ -298,6 +303,34 @@ class Walk:
         self.results.equal(f"none of the {len(self.me.tokens)} tokens works after the logout", sum(map(self.shop.token_works, self.me.tokens)), 0)
         self.me.enter(choosing=True)
 
+    def import_an_archive_that_changes(self):
+        name, disks = self.name("own"), self.rng.choice([2, 3])
+        old, new = (Build(self.rng.random(), disks) for _ in range(2))
+        self.go()
+        begin_import(self.me, self.vendor.publish(f"{name}.ova", *[old.ova] * self.rng.randrange(1, disks), new.ova), name)
+        await_end(self.me, name, old)
+        arrived = list(filter(None, sums_of(self.me, name)))
+        if self.results.equal("no disk of another build is stored", arrived, old.sums[:len(arrived)]):
+            self.me.click("Start over", card(name))
+            self.me.answer("Delete and start over")
+            await_end(self.me, name, new)
+            self.results.equal("starting over gives the new build", sums_of(self.me, name), new.sums)
+
+    def import_what_a_colleague_corrects(self):
+        name, build = self.name("own"), Build(self.rng.random(), 2)
+        self.go()
+        begin_import(self.me, self.vendor.publish("wrong.ova"), name)
+        await_end(self.me, name, build)
+        self.colleague.open(images_of(self.me, name)[0]["id"])
+        self.colleague.does("Retry import")
+        self.colleague.fill("dialog [name=url]", self.vendor.publish(f"{name}.ova", build.ova))
+        self.colleague.page.choose("If there are several disks", "One image for each disk")
+        self.colleague.answer("Import")
+        await_end(self.colleague, name, build)
+        self.me.reload()
+        self.me.need(f"[...document.querySelectorAll('.done, .up .note')].some((it) => it.closest('[aria-label$={name}]'))")
+        self.results.equal("each disk has one image", sums_of(self.me, name), build.sums)
+
     def a_host_comes_and_goes(self):
         """An administrator has one page open at the first host, and then one at the new host, which is removed."""
         if len(self.site.machines) == GUESTS:
@@ -327,7 +360,8 @@ class Walk:
              search, filter_and_sort, choose_a_list, go_back, open_an_image, hide_or_unhide, accept_the_oldest_offer,
              delete_what_is_given_away, cancel_a_change_of_many, log_out_after_another_project,
              double_click_in_a_list, double_click_on_an_answer, delete_what_a_colleague_makes_current,
-             share_what_a_colleague_opens, save_too_many_tags)
+             share_what_a_colleague_opens, save_too_many_tags,
+             import_an_archive_that_changes, import_what_a_colleague_corrects)
 
     def take(self, step):
         name = step.__name__.replace("_", " ")
@@ -344,13 +378,13 @@ class Walk:
         self.survives_a_reload(name)
 
 
-def run(cluster, results):
+def run(vendor, cluster, results):
     seed = lib.seed_from_environment()
     print(f"SEED={seed}")
     rng = random.Random(seed)
     cluster.run_tessera("host1", "config", "set", "delete_delay", "7d").check_returncode()
     with browser.Browser() as b, contextlib.closing(machines.Site()) as site:
-        walk = Walk(b, cluster, site, results, rng)
+        walk = Walk(b, cluster, site, results, rng, vendor)
         steps = [getattr(Walk, name) for name in os.environ["STEPS"].split(",")] if "STEPS" in os.environ else Walk.STEPS
         for _ in range(ROUNDS):
             for step in rng.sample(steps, len(steps)):
@@ -360,4 +394,7 @@ def run(cluster, results):
 
 
 if __name__ == "__main__":
-    sys.exit(lib.run_test("test_ui_walk", run, hosts=1) if browser.PROGRAM else lib.skip_all("test_ui_walk", "Chromium is not installed"))
+    if not browser.PROGRAM:
+        sys.exit(lib.skip_all("test_ui_walk", "Chromium is not installed"))
+    VENDOR = Vendor()
+    sys.exit(lib.run_test("test_ui_walk", functools.partial(run, VENDOR), hosts=1, settings=VENDOR.settings))

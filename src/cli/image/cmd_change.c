@@ -234,7 +234,8 @@ struct action {
 static int select_images(struct change *c)
 {
     const struct action *a = c->arg;
-    return a->undeletes ? image_change_select_deleted(c) : image_change_select(c, LOOKUP_TO_CHANGE);
+    return a->undeletes ? image_change_select_deleted(c, LOOKUP_TO_CHANGE)
+                        : image_change_select(c, LOOKUP_TO_CHANGE);
 }
 
 /* Only administrators can read the mark, and only they can promote. */

@@ -10,10 +10,12 @@
 #include "cli/image/kind.h"
 #include "cli/image/project.h"
 #include "cli/image/selection.h"
+#include "cli/image/version_notes.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 
@@ -29,7 +31,8 @@ struct removal {
 /* A script that names its images gets the host's own refusal, so nothing is foreseen for it. */
 static int select_named(struct change *c, bool purges)
 {
-    int rv = purges ? image_change_select_deleted(c) : image_change_select(c, LOOKUP_TO_DELETE);
+    int rv = purges ? image_change_select_deleted(c, LOOKUP_TO_DELETE)
+                    : image_change_select(c, LOOKUP_TO_DELETE);
     if (rv == CLI_OK && !purges && (c->dry_run || change_has_person(c))) {
         selection_foresee_refusals(c);
     }
@@ -205,6 +208,18 @@ static int remove_image(struct change *c, json_t *image)
     return rv;
 }
 
+/* The same command may have deleted the hidden versions too, so they are looked for at the end. */
+static void finish(struct change *c)
+{
+    const struct removal *r = c->arg;
+    image_change_print_done(c);
+    (void)fflush(stdout);
+    bool are_named = !r->filtered && !r->purges;
+    for (size_t n = 0; are_named && n < json_array_size(c->done) && !interrupt_came(); n++) {
+        version_notes_left(c->cli, json_array_get(c->done, n));
+    }
+}
+
 /* --- the commands --------------------------------------------------------------------------- */
 
 static bool has_good_words(const struct cli *cli, const struct removal *r)
@@ -223,7 +238,7 @@ static int run_removal(struct cli *cli, bool purges)
                                      .select = select_images,
                                      .show = show,
                                      .act = remove_image,
-                                     .finish = image_change_print_done};
+                                     .finish = finish};
     json_auto_t *fields = json_object();
     in_use_auto_t use = {0};
     struct removal r = {.purges = purges};

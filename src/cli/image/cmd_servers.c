@@ -32,7 +32,8 @@ static int read_image(struct cli *cli, const char *word, json_t **image_out)
     }
     json_auto_t *entries = json_array();
     int rv = deleted_read_all(cli, entries);
-    *image_out = rv == CLI_OK ? json_incref(deleted_find(cli, entries, word)) : NULL;
+    *image_out =
+        rv == CLI_OK ? json_incref(deleted_find(cli, LOOKUP_TO_READ, entries, word)) : NULL;
     return rv == CLI_OK && *image_out == NULL ? CLI_REFUSED : rv;
 }
 

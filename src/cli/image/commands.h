@@ -2,11 +2,7 @@
 #ifndef CLI_IMAGE_COMMANDS_H
 #define CLI_IMAGE_COMMANDS_H
 
-#include "cli/change.h"
-#include "cli/image/lookup.h"
-
-int image_change_for(struct cli *cli, enum lookup_purpose purpose, const char *done,
-                     int (*act)(struct change *c, json_t *image), void *arg);
+#include "cli/cli.h"
 
 extern const struct cli_command cli_image_commands[];
 

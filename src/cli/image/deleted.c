@@ -125,7 +125,8 @@ static bool is_among(const json_t *images, const json_t *image)
     return false;
 }
 
-json_t *deleted_find(struct cli *cli, const json_t *entries, const char *word)
+json_t *deleted_find(struct cli *cli, enum lookup_purpose purpose, const json_t *entries,
+                     const char *word)
 {
     json_auto_t *namesakes = json_array(), *meant = json_array(), *found = json_array();
     for (size_t i = 0; i < json_array_size(entries); i++) {
@@ -137,7 +138,7 @@ json_t *deleted_find(struct cli *cli, const json_t *entries, const char *word)
             (void)json_array_append(namesakes, image);
         }
     }
-    if (lookup_among(cli, LOOKUP_TO_CHANGE, namesakes, meant) != CLI_OK) {
+    if (lookup_among(cli, purpose, namesakes, meant) != CLI_OK) {
         return NULL;
     }
     for (size_t i = 0; i < json_array_size(entries); i++) {

@@ -12,7 +12,8 @@ int deleted_each(struct cli *cli, int (*fn)(struct cli *cli, const json_t *image
                  void *arg);
 /* The image among @entries with this id, name, or start or end of an id. A name means only an image
  * that @purpose allows. Borrowed; NULL: the reason was printed. */
-json_t *deleted_find(struct cli *cli, const json_t *entries, const char *word);
+json_t *deleted_find(struct cli *cli, enum lookup_purpose purpose, const json_t *entries,
+                     const char *word);
 /* Whether the user sees one with this id. Prints nothing. */
 bool deleted_is_kept(struct cli *cli, const char *id);
 /* For how many seconds a deletion can be undone. 0: not at all, or nobody can say. */

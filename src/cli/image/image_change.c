@@ -59,7 +59,7 @@ int image_change_select(struct change *c, enum lookup_purpose purpose)
     return rv;
 }
 
-int image_change_select_deleted(struct change *c)
+int image_change_select_deleted(struct change *c, enum lookup_purpose purpose)
 {
     json_auto_t *entries = tsr_need(json_array());
     int rv = deleted_read_all(c->cli, entries);
@@ -67,7 +67,7 @@ int image_change_select_deleted(struct change *c)
         image_change_add(c, json_obj(json_array_get(entries, n), "image"));
     }
     for (int i = 0; c->shown == NULL && i < c->cli->argc && rv == CLI_OK; i++) {
-        json_t *image = deleted_find(c->cli, entries, c->cli->argv[i]);
+        json_t *image = deleted_find(c->cli, purpose, entries, c->cli->argv[i]);
         if (image == NULL) {
             return CLI_REFUSED;
         }
@@ -76,17 +76,28 @@ int image_change_select_deleted(struct change *c)
     return rv;
 }
 
+struct one {
+    struct change_verb verb; /* first, so that the selection finds the purpose */
+    enum lookup_purpose purpose;
+};
+
 static int select_first(struct change *c)
 {
-    return select_named(c, LOOKUP_TO_CHANGE, c->cli->argv[0]);
+    return select_named(c, ((const struct one *)c->verb)->purpose, c->cli->argv[0]);
+}
+
+int image_change_for(struct cli *cli, enum lookup_purpose purpose, const char *done,
+                     int (*act)(struct change *c, json_t *image), void *arg)
+{
+    const struct one one = {{.done = done, .select = select_first, .act = act}, purpose};
+    change_auto_t c = {.cli = cli, .verb = &one.verb, .arg = arg};
+    return change_run(&c);
 }
 
 int image_change_one(struct cli *cli, const char *done, int (*act)(struct change *c, json_t *image),
                      void *arg)
 {
-    const struct change_verb verb = {.done = done, .select = select_first, .act = act};
-    change_auto_t c = {.cli = cli, .verb = &verb, .arg = arg};
-    return change_run(&c);
+    return image_change_for(cli, LOOKUP_TO_CHANGE, done, act, arg);
 }
 
 void image_change_print_done(struct change *c)

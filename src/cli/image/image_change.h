@@ -13,11 +13,14 @@ void image_change_add(struct change *c, json_t *image);
 /* These select the images that the operands name, or deleted ones. They fail if one is not found,
  * so that a mistyped name changes nothing. The second selection goes by the ids that were shown. */
 int image_change_select(struct change *c, enum lookup_purpose purpose);
-int image_change_select_deleted(struct change *c);
+int image_change_select_deleted(struct change *c, enum lookup_purpose purpose);
 
 /* Changes the one image that the first operand names. @act gets its record. */
 int image_change_one(struct cli *cli, const char *done, int (*act)(struct change *c, json_t *image),
                      void *arg);
+/* The same, with another meaning of a name. */
+int image_change_for(struct cli *cli, enum lookup_purpose purpose, const char *done,
+                     int (*act)(struct change *c, json_t *image), void *arg);
 
 /* With --json, prints {id, name} of each image that was changed, or for a dry run the records that
  * are selected. */

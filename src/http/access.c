@@ -175,13 +175,13 @@ static const char *client_of(const struct access_entry *e)
     return e->peer[0] != '\0' ? e->peer : "local";
 }
 
-/* The image that the client has got, or NULL. A download needs a reply, but a copy, which is a
- * POST, may go on unless it was refused. */
+/* The image that the client has got, or NULL. A download needs a reply with data, but a copy, which
+ * is a POST, may go on unless it was refused. */
 static const char *image_of(const struct access_entry *e)
 {
     bool refused = e->status >= 300 && e->status < 500;
-    bool given =
-        (e->status >= 200 && e->status < 300) || (!refused && strcmp(e->method, "POST") == 0);
+    bool has_data = (e->status == 200 || e->status == 206) && strcmp(e->method, "HEAD") != 0;
+    bool given = has_data || (!refused && strcmp(e->method, "POST") == 0);
     return given && uuid_valid(e->notes->image) ? e->notes->image : NULL;
 }
 

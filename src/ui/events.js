@@ -33,9 +33,10 @@ function withWholeName(text, name) {
 function describe(e) {
   const renamed = e.old?.name && e.new?.name; // both may begin alike, so the text cannot be completed
   const former = e.old?.owner ? ` Its former owner was ${e.old.owner_name ?? e.old.owner}.` : '';
+  const formerName = e.old?.owner !== undefined && e.old.name ? ` Its former name was "${e.old.name}".` : '';
   const user = [e.user_id && `User ${e.user_id}`, e.project && `in project ${e.project}`].filter(Boolean).join(' ');
   return {
-    text: `${renamed ? e.text : withWholeName(e.text, e.object?.name)}${former}${endOfId(e)}`,
+    text: `${renamed ? e.text : withWholeName(e.text, e.object?.name)}${former}${formerName}${endOfId(e)}`,
     actor: e.actor ?? e.user ?? e.host, // the previous release sends no actor
     more: user || (e.host ? 'Somebody used the command on this host, without a login' : ''),
     unsaid: [e.kind, e.request_id, e.object?.id, e.object?.name, e.old?.name, e.old?.owner, e.user_id, e.project],

@@ -82,6 +82,9 @@ static void import_run(struct api_req *r)
         return;
     }
     const char *original = import_task_original_of(json_obj(r->body, "method"));
+    if (original == NULL) {
+        original = json_str(json_obj(r->body, "method"), "staged_image");
+    }
     if (original != NULL) {
         http_note_image(r->http, original);
     }

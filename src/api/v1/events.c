@@ -87,7 +87,7 @@ static void put_actor(struct meta_view *view, const json_t *event, json_t *shown
 }
 
 /* A project sees the events of its own images. It sees who did it only if that is one of its own
- * users, and it sees no hosts and no former owner. */
+ * users, and it sees no hosts, no former owner, and no name that a former owner has given. */
 static json_t *event_shown(struct meta_view *view, const json_t *event, const char *project)
 {
     static const char *const texts[] = {"user",       "user_id",    "project",
@@ -114,7 +114,8 @@ static json_t *event_shown(struct meta_view *view, const json_t *event, const ch
             (void)json_object_set(out, optional[i], value);
         }
     }
-    if (project != NULL) {
+    if (project != NULL && json_object_get(json_obj(out, "old"), "owner") != NULL) {
+        (void)json_object_del(json_obj(out, "old"), "name");
         (void)json_object_del(json_obj(out, "old"), "owner");
         (void)json_object_del(json_obj(out, "old"), "owner_name");
     }

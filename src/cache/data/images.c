@@ -35,6 +35,7 @@ void images_forget_tokens(struct image *image)
 {
     for (size_t i = 0; i < IMAGE_TOKENS; i++) {
         json_decref(image->tokens[i].subject);
+        json_decref(image->tokens[i].caller);
     }
     memset(image->tokens, 0, sizeof image->tokens);
 }
@@ -117,15 +118,16 @@ struct image *images_granted(struct cache *c, const char *id, const char *token,
         granted->until_ms = cache_now(c) + TOKEN_MS;
         json_decref(granted->subject);
         granted->subject = json_incref(json_obj(answer->head, "subject"));
+        json_decref(granted->caller);
+        granted->caller = json_incref(json_obj(answer->head, "caller"));
     }
     c->catalog_changed = true;
     return image;
 }
 
-json_t *images_subject(struct image *image, const char *token)
+const struct image_token *images_token(struct image *image, const char *token)
 {
-    const struct image_token *known = token_of(image, token, false);
-    return known != NULL ? known->subject : NULL;
+    return token_of(image, token, false);
 }
 
 void images_refused(struct cache *c, const char *id, const char *token, int status)

@@ -90,7 +90,7 @@ struct image {
     struct image_token {
         uint8_t hash[32];
         uint64_t until_ms;
-        json_t *subject; /* of its last grant, or NULL */
+        json_t *subject, *caller; /* of its last grant, or NULL */
     } tokens[IMAGE_TOKENS];
     bool warm;
     uint64_t warm_after_ms;
@@ -239,8 +239,8 @@ struct image *images_add(struct cache *c, const char *id);
 struct image *images_granted(struct cache *c, const char *id, const char *token,
                              const struct answer *answer);
 void images_refused(struct cache *c, const char *id, const char *token, int status);
-/* The subject of the last grant for @token, or NULL. Borrowed. */
-json_t *images_subject(struct image *image, const char *token);
+/* What the last grant for @token has said, or NULL. */
+const struct image_token *images_token(struct image *image, const char *token);
 void images_forget_tokens(struct image *image);
 /* The image has no data here any more. It is freed unless it is ordered. */
 void images_forget(struct cache *c, struct image *image);

@@ -126,7 +126,11 @@ static void begin(struct cache_transfer *t, struct image *image)
         deliver(t, TSR_ERANGE, NULL);
         return;
     }
-    t->subject = json_incref(images_subject(image, t->o.token));
+    const struct image_token *known = images_token(image, t->o.token);
+    if (known != NULL) {
+        t->subject = json_incref(known->subject);
+        h->caller = json_incref(known->caller);
+    }
     h->partial = range == HTTP_RANGE_ONE;
     demand(t, image->copy);
     read_rest(t);
@@ -139,7 +143,6 @@ static void granted(void *arg, const struct answer *answer)
     t->ask = NULL;
     if (answer->status == 0) {
         struct image *image = images_granted(c, t->o.image, t->o.token, answer);
-        t->head.caller = json_incref(json_obj(answer->head, "caller"));
         t->head.stale_s = json_bool(answer->head, "stale", false) ? 0 : -1;
         if (image == NULL) {
             deliver(t, TSR_ENOMEM, NULL);

@@ -10,7 +10,7 @@ struct transfer_head {
     int64_t size, offset, length;
     bool partial;
     char checksum[40], etag[132];
-    json_t *caller;  /* whose token it is, if an image host has just said so; else NULL */
+    json_t *caller;  /* whose token it is, if an image host has said so; else NULL */
     int64_t stale_s; /* negative: an image host with a quorum has just decided */
 };
 struct transfer_options {

@@ -75,6 +75,9 @@ static void describe(const json_t *event, struct buf *out)
         (void)buf_printf(out, " Its former owner was %s.",
                          json_str_or(old, "owner_name", json_str(old, "owner")));
     }
+    if (json_object_get(old, "owner") != NULL && json_str(old, "name") != NULL) {
+        (void)buf_printf(out, " Its former name was \"%s\".", json_str(old, "name"));
+    }
     if (end != NULL) {
         (void)buf_printf(out, " [%s]", end);
     }

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cli/identity/directory.h"
 #include "cli/image/images.h"
 #include "cli/image/lookup.h"
 #include "cli/terminal/table.h"
@@ -10,18 +11,22 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
+/* Another project's image has no events for the caller, and must not hide a deleted one that has.
+ */
 static int note_found(struct cli *cli, json_t *image, void *found)
 {
-    (void)cli, (void)image;
+    if (!directory_is_admin(cli) && !lookup_reaches(cli, LOOKUP_TO_CHANGE, image)) {
+        return CLI_OK;
+    }
     *(bool *)found = true;
     return IMAGES_ENOUGH;
 }
 
-static int find_present(struct cli *cli, const char *name, bool *found_out)
+static int find_listed(struct cli *cli, const char *name, bool *found_out)
 {
     char_auto_t *encoded = connection_encode(name);
-    json_auto_t *parameters = tsr_need(json_sprintf("name=eq:%s", encoded));
-    return images_walk_both(cli, json_string_value(parameters), note_found, found_out);
+    json_auto_t *path = tsr_need(json_sprintf("/v2/images?limit=1000&name=eq:%s", encoded));
+    return images_walk(cli, json_string_value(path), "images", note_found, found_out);
 }
 
 static bool is_meant(const json_t *object, const char *word)
@@ -77,13 +82,13 @@ static void print_choice(const char *word, json_t *found)
 int event_image_find(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
 {
     json_auto_t *found = tsr_need(json_object());
-    bool present = false;
+    bool listed = false;
     if (uuid_valid(word)) {
         (void)str_copy(id_out, CLI_IMAGE_ID, word);
         return CLI_OK;
     }
-    int rv = find_present(cli, word, &present);
-    if (rv == CLI_OK && !present) {
+    int rv = find_listed(cli, word, &listed);
+    if (rv == CLI_OK && !listed) {
         rv = search_events(cli, word, found);
     }
     if (rv != CLI_OK) {

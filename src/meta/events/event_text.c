@@ -57,12 +57,14 @@ static const char *words_of_step(const char *step)
     return NULL;
 }
 
-/* The image's new owner reads the text, so it never has the former one. */
+/* The image's new owner reads the text, so it never has the former one, nor the name that the image
+ * had under that one. */
 static void append_values(struct buf *text, const char *field, const json_t *change)
 {
     const json_t *old = json_obj(change, "old"), *next = json_obj(change, "new");
     char was[NOTE_NAME], is[NOTE_NAME];
-    if (json_object_get(next, field) == NULL) {
+    bool handed_over = json_object_get(next, "owner") != NULL;
+    if (json_object_get(next, field) == NULL || (handed_over && strcmp(field, "name") == 0)) {
         return;
     }
     (void)event_name(json_str(old, field), was);

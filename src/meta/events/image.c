@@ -180,6 +180,15 @@ static bool changes_access(const json_t *old, const json_t *next)
            image_status_in(old, IMAGE_DEACTIVATED) != image_status_in(next, IMAGE_DEACTIVATED);
 }
 
+/* No later event would tell that every project could read an image from the start. */
+static const char *words_if_open(const json_t *image)
+{
+    const char *visibility = json_str_or(image, "visibility", "");
+    return strcmp(visibility, "public") == 0      ? " It is public."
+           : strcmp(visibility, "community") == 0 ? " It is a community image."
+                                                  : "";
+}
+
 void event_of_image(const struct event_change *c)
 {
     char name[NOTE_NAME];
@@ -196,7 +205,8 @@ void event_of_image(const struct event_change *c)
     put_values(c, o.fields);
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);
     if (c->old == NULL) {
-        event_tell(c, "image.created", &o, "Image \"%s\" was created.", name);
+        event_tell(c, "image.created", &o, "Image \"%s\" was created.%s", name,
+                   words_if_open(image));
     } else if (c->next == NULL && soft_delete_marks(c->old)) {
         event_tell(c, "image.purged", &o, "The deleted image \"%s\" was purged.", name);
     } else if (soft_delete_marks(c->old) && !soft_delete_marks(c->next)) {

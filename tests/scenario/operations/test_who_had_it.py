@@ -7,6 +7,7 @@ import subprocess
 import lib
 from lib import caches
 from lib.cache_steps import upload
+from lib.mirrors import Mirror
 from lib.rights_tables import PREFIXES, ROUTE
 from lib.tenants import PASSWORD, token_in_new_project
 
@@ -83,6 +84,19 @@ def link_and_copy(cluster, admin, results):
     results.check("a copy's line leads to the copy", copy in lines[1] and 'user_name="admin"' in lines[1], lines[1])
 
 
+def without_a_download(cluster, admin, results):
+    image, queued, staged, copy = upload(admin, DATA), *(admin.create(name).json()["id"] for name in "qsc")
+    statuses = [admin.call("HEAD", f"/v2/images/{image}/file").status,
+                admin.call("GET", f"/v2/images/{queued}/file").status]
+    admin.call("PUT", f"/v2/images/{staged}/stage", DATA, headers={"Content-Type": "application/octet-stream"})
+    admin.call("POST", f"/v2/images/{copy}/import", {"method": {"name": "glance-direct", "staged_image": staged}})
+    results.equal("a reply without data gives nobody an image",
+                  (statuses, logged(lambda: host_log(cluster), admin, image), lines_of(host_log(cluster), queued)),
+                  ([200, 204], [], []))
+    results.equal("an import of another image's staged data is a copy",
+                  [copy in line for line in lines_of(host_log(cluster), staged)], [True])
+
+
 def commands(cluster, admin, results):
     for seed, words in enumerate((("image", "export", "IMAGE", f"{cluster.dir}/export"),
                                   ("image", "download", "IMAGE", "--file", f"{cluster.dir}/disk"),
@@ -104,6 +118,26 @@ def through_a_cache(cluster, admin, results):
             'user_name="admin"', "request=req-boot ", "method=GRANT", 'cache="cache1"')), str(lines))
         admin.call("POST", "/v1/cache-orders", {"image": warmed, "all": True})
         results.check("it logs a grant for warming", lib.wait_until(lambda: lines_of(host_log(cluster), warmed), 60))
+
+
+def mirrored(cluster, admin, results):
+    """The second image has the data of the first, so the mirror reads only its manifest."""
+    images = [upload(admin, bytes(lib.Noise(3, 20_000)), tags=["mirrored"]) for _ in range(2)]
+    with lib.Cluster(1) as second:
+        done = Mirror(cluster, second, cluster.host("host1")["api_url"]).run("--tag", "mirrored")
+    found = [bool(logged(lambda: host_log(cluster), admin, image)) for image in images]
+    results.check("a mirror is found by the id of each image", found == [True, True], f"{found} {done}")
+
+
+def during_an_outage(cluster, admin, results):
+    image = upload(admin, DATA, visibility="private")
+    with caches.Cache(cluster, "cache2", cache_wait_ms="1s") as cache, cache.client() as nova:
+        nova.download(image)
+        cluster.kill("host1")
+        nova.download(image)
+        lib.wait_for(lambda: len(lines_of(cache.log(), image)) == 2, 30)
+        line = lines_of(cache.log(), image)[1]
+        results.check("a cache that reaches no host still logs the user", 'user_name="admin"' in line, line)
 
 
 def typed(cluster, *words, user="admin"):
@@ -146,6 +180,7 @@ def changes(cluster, admin, results):
     heirs = json.dumps(events(cluster, "app", "heir"))
     results.check("the new owner does not learn the former one",
                   "private" in heirs and "giver" not in heirs and ids["giver"] not in heirs, heirs)
+    results.check("nor the name that the image had there", "draft" not in heirs, heirs)
     results.equal("the former owner sees nothing any more", events(cluster, image, "giver"), [])
     cluster.run_tessera("host1", "image", "delete", image, "--yes")
     cluster.run_tessera("host1", "image", "purge", image, "--yes")
@@ -153,7 +188,8 @@ def changes(cluster, admin, results):
     for word in (image, "app", "draft", image[-8:]):
         shown = " ".join(typed(cluster, "--image", word).stdout.split())
         results.check(f"{word} finds the deleted image", "unrelated" not in shown and all(text in shown for text in (
-            "giver@partners Image", "Its former owner was giver.", 'host1 Image "app" was deleted.')), shown)
+            "giver@partners Image", 'Its former owner was giver. Its former name was "draft".',
+            'host1 Image "app" was deleted.')), shown)
     second = admin.create("app").json()["id"]
     admin.delete(second)
     lib.wait_for(lambda: events(cluster, second), 30)
@@ -175,11 +211,29 @@ def versions(cluster, admin, results):
     lib.wait_for(lambda: len(steps(good)) >= 3, 30)
     results.equal("switches tell what they did to each version", (steps(good), steps(bad)),
                   (["published", "replaced", "restored"], ["published", "withdrawn"]))
+    admin.delete(good)
+    lib.wait_for(lambda: events(cluster, good)[-1]["kind"] == "image.deleted", 30)
+    offered = [line for line in typed(cluster, "--image", "web").stderr.splitlines() if good in line]
+    results.check("a hidden version does not hide that the listed one was deleted",
+                  len(offered) == 1 and "was deleted" in offered[0], str(offered))
+
+
+def namesake(cluster, admin, results):
+    token = token_in_new_project(admin.call, "tenant")
+    public = admin.call("POST", "/v2/images", {"name": "debian", "visibility": "public"}).json()["id"]
+    own = admin.call("POST", "/v2/images", {"name": "debian"}, token=token).json()["id"]
+    admin.call("DELETE", f"/v2/images/{own}", token=token)
+    lib.wait_for(lambda: len(events(cluster, own)) == 2, 30)
+    results.equal("a public image does not hide a project's deleted one of that name",
+                  [e["object"]["id"] for e in events(cluster, "debian", "tenant")], [own, own])
+    results.equal("an event tells that an image was public from the start",
+                  [e["text"] for e in events(cluster, public)], ['Image "debian" was created. It is public.'])
 
 
 def body(cluster, results):
     with lib.Client(cluster, "host1") as admin:
-        for step in (changes, versions, link_and_copy, commands, through_a_cache, each_route):
+        for step in (changes, versions, namesake, link_and_copy, without_a_download, commands, mirrored,
+                     through_a_cache, each_route, during_an_outage):
             step(cluster, admin, results)
 
 

@@ -1049,7 +1049,7 @@ paths:
       tags: [Hosts]
       summary: Admit a host
       description: >-
-        Only tesserad calls this, with the secret of a join token in secret or forked_secret. A cache sends
+        Only tesserad calls this, with the secret of a join token in secret. A cache sends
         cache_secret instead, and its request and reply are those of include/tessera/cache/protocol.h.
       x-access: open
       security: []
@@ -1062,7 +1062,6 @@ paths:
               required: [csr, name, api_url, peer_address, raft_address]
               properties:
                 secret: {type: string}
-                forked_secret: {type: string}
                 csr: {type: string}
                 name: {type: string}
                 api_url: {type: string}
@@ -1072,8 +1071,6 @@ paths:
                 version: {type: string}
                 roles: {type: array, items: {type: string}}
                 alt_names: {type: array, items: {type: string}}
-                generations: {type: boolean}
-                stored_settings: {type: boolean}
                 images_of:
                   type: object
                   required: [cluster_id, host_id]

@@ -247,7 +247,7 @@ static void warn(struct local_host *host, json_t *warnings)
 static void add_to_report(struct local_host *host, json_t *report)
 {
     if (sim_host_of(host)->too_old) {
-        json_set_str(report, "version", "1.0.0");
+        json_set_str(report, "version", "1.1.0");
     }
 }
 

@@ -10,7 +10,6 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/version.h"
-#include "tessera/cluster/previous_release.h"
 #include "tessera/sys/cert.h"
 
 enum { CALL_MS = 5000, RETRY_MS = 2000, GAP_MS = 250 };
@@ -250,7 +249,6 @@ static void report(struct timer *timer)
     cache_each_image(r->cache, add_image, images);
     (void)json_set_str(head, "version", tsr_version);
     (void)json_set_str(head, "zone", r->cfg->zone);
-    previous_release_complete_cache_report(head);
     (void)json_set_str(head, "peer_address", r->d->host.addresses.peer_address);
     (void)json_set_int(head, "bytes", usage.bytes);
     (void)json_set_int(head, "limit_bytes", usage.limit_bytes);

@@ -24,7 +24,7 @@ FIRST_MOVE = Intended("the address moves off a slow link", ("2.0.0",), lambda ce
 class Runs:
     """Each release has a list of outcomes, of which the last one repeats."""
 
-    def __init__(self, new, old, cell=BUSY_HOLDER, candidate=WORKING_TREE, reference="1.1.0"):
+    def __init__(self, new, old, cell=BUSY_HOLDER, candidate=WORKING_TREE, reference="2.0.0"):
         self.outcomes, self.asked = {candidate: new, reference: old}, []
         self.verdict = comparison.judge(cell, self.run, candidate, reference, [*INTENDED, FIRST_MOVE])
 
@@ -53,7 +53,7 @@ def what_is_worse(results):
 
 def what_is_repeated(results):
     results.equal("without harm, the reference does not run", Runs([[]], [[CUT]]).asked, [WORKING_TREE])
-    results.equal("a cut transfer is tried three times", Runs([[CUT]], [[]]).asked, [WORKING_TREE, "1.1.0"] * 3)
+    results.equal("a cut transfer is tried three times", Runs([[CUT]], [[]]).asked, [WORKING_TREE, "2.0.0"] * 3)
     results.equal("a move alone five times", len(Runs([[MOVE]], [[]]).asked), 10)
     results.equal("and so is a single failed request", len(Runs([[FAILED]], [[]]).asked), 10)
     results.check("a difference that does not come again passes", not Runs([[CUT], [CUT], []], [[]]).verdict.failure)

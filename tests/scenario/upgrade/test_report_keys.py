@@ -14,16 +14,13 @@ def each_key_has_one_writer(_site, results):
     source, writers = pathlib.Path(lib.ROOT, "src"), collections.defaultdict(set)
     for name, key in re.findall(r'\[(VERDICT_\w+)\] = "(\w+)"', (source / "cluster/members/host_report.c").read_text()):
         writers[key].add(name)
-    flags = re.search(r"flags\[\] = \{(.*?)\}", (source / "cluster/previous_release.c").read_text(), re.S)[1]
-    for key in re.findall(r'"(\w+)"', flags):
-        writers[key].add("the flags for the previous release")
     for path in (path for folder in ("cluster", "host", "daemon") for path in (source / folder).rglob("*.c")):
         text = path.read_text()
         constants = dict(re.findall(r'const char (\w+)\[\] = "(\w+)"', text))
         for body in re.findall(r"(?:json_t \*report[,)][^;{]*|make_report\(struct cluster \*c\)\n)\{.*?\n\}", text, re.S):
             for key in re.findall(r'json_(?:set_\w+|object_set\w*)\(\s*(?:report|r),\s+"?(\w+)', body):
                 writers[constants.get(key, key)].add(str(path.relative_to(source)))
-    results.equal("the search finds keys of each kind", {"refusals", "deaf", "applied", "held_up", "refused_replicas"} - set(writers), set())
+    results.equal("the search finds keys of each kind", {"deaf", "applied", "held_up", "refused_replicas"} - set(writers), set())
     results.equal("no key has two writers", {key: names for key, names in writers.items() if len(names) > 1}, {})
 
 

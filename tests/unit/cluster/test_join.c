@@ -41,13 +41,12 @@ static const char *token_new(const char *args)
 }
 
 /* A host @name at port @port asks to join with @secret; the answer's code. */
-static int admit_as(const char *version, const char *secret_key, const char *secret,
-                    const char *name, unsigned port)
+static int admit_as(const char *version, const char *secret, const char *name, unsigned port)
 {
     char raft[32];
     snprintf(raft, sizeof(raft), "new:%u", port);
     json_t *args =
-        json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:[s,i]}", secret_key, secret, "csr", csr, "name",
+        json_pack("{s:s,s:s,s:s,s:s,s:s,s:s,s:s,s:[s,i]}", "secret", secret, "csr", csr, "name",
                   name, "api_url", "https://new:9292", "peer_address", "new:9293", "raft_address",
                   raft, "version", version, "alt_names", "DNS:new", 5);
     char *text = json_text(args, NULL);
@@ -59,7 +58,7 @@ static int admit_as(const char *version, const char *secret_key, const char *sec
 
 static int admit(const char *secret, const char *name, unsigned port)
 {
-    return admit_as("2", "secret", secret, name, port);
+    return admit_as("9", secret, name, port);
 }
 
 static void a_host_before_the_previous_release_is_refused_and_keeps_its_token(void **state)
@@ -68,11 +67,10 @@ static void a_host_before_the_previous_release_is_refused_and_keeps_its_token(vo
     struct join_token token;
     open_cluster(3);
     check_ok(join_token_parse(token_new("{}"), &token));
-    check_code(admit_as("1.0.0", "secret", token.secret, "new", 9294), TSR_ECONFLICT);
-    check(strstr(last.why, "runs version 1.0.0") != NULL);
+    check_code(admit_as("1.1.0", token.secret, "new", 9294), TSR_ECONFLICT);
+    check(strstr(last.why, "runs version 1.1.0") != NULL);
     check_int(applied("host.add"), 0);
-    /* 1.1.0 uses this name if it has images of a later generation. */
-    check_ok(admit_as("1.1.0", "forked_secret", token.secret, "new", 9294));
+    check_ok(admit_as("2.0.0", token.secret, "new", 9294));
     service_close();
 }
 

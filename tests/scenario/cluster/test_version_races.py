@@ -82,11 +82,8 @@ def first_versions(site, results):
 
 def previous_release(site, results):
     old = site.cluster(1, releases.release())[0]
-    image = old.upload(seed=1)[0]
-    for code, said in (publish(old, "image1"), old.command("image", "copy", image, "--name", "image1", "--replace"),
-                       old.command("image", "set", image, "--replace")):
-        results.check("a host of the previous release is named as the cause", code == 3 and "Tessera 2.0" in said, said)
-    results.equal("and got no image", [matches(old, "image1", hidden) for hidden in (False, True)], [[image], []])
+    code, said = publish(old, "image1")
+    results.equal("a host of the previous release publishes a version", (code, matches(old, "image1")), (0, said.split()[-1:]))
     new = site.machine().start()
     new.join(old)
     lib.wait_for(new.ready, 60)

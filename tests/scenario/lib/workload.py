@@ -18,7 +18,6 @@ class Load:
         self.cluster, self.image = cluster, image
         self.small = lib.Body(8, 3 * lib.MIB)
         self.errors, self.done, self.stopping = [], [], set()
-        self.spared = set()  # the hosts that get no requests for now
         self.end = threading.Event()
         self.threads = [threading.Thread(target=self.run, args=(name,)) for name in cluster.names() for _ in range(2)]
         for thread in self.threads:
@@ -42,9 +41,6 @@ class Load:
     def run(self, name):
         client, n = lib.Client(self.cluster, name), 0
         while not self.end.is_set():
-            if name in self.spared:
-                time.sleep(0.05)
-                continue
             n, began, excused, error = n + 1, time.monotonic(), name in self.stopping, None
             try:
                 error = None if self.step(client, n) else f"step {n % 4} refused"

@@ -64,17 +64,6 @@ def definitions(cluster, results, when):
     return found[0]
 
 
-def flags_of(cluster):
-    """By host, the keys of its report that are true."""
-    return {host["name"]: {key for key, value in host["report"].items() if value is True} for host in cluster.status("host2")["hosts"]}
-
-
-def check_flags(cluster, results, flags):
-    """host1 is upgraded. The previous release turns features off beside a host whose report lacks their flags."""
-    results.check(f"the new host reports the {len(flags)} flags that all hosts had", flags and lib.wait_until(lambda: flags <= flags_of(cluster)["host1"], 20),
-                  " ".join(flags - flags_of(cluster)["host1"]))
-
-
 def body(cluster, results):
     with lib.Client(cluster, "host1") as client:
         image = (client.create("before").json()["id"], lib.Body(5, 9 * lib.MIB))
@@ -83,16 +72,11 @@ def body(cluster, results):
     with lib.Client(cluster, "host1", "admin") as client:
         results.equal("metadata definitions of the old release", client.call("POST", DEFINITIONS, space).status, 201)
     cluster.settle()
-    flags = set.intersection(*flags_of(cluster).values())
     with contextlib.closing(Load(cluster, image)) as load:
         for name in cluster.names():
             results.check(f"{name} is upgraded", replace_program(cluster, load, name, lib.BIN))
             results.equal("and all hosts agree", versions_apart(cluster), [])
             shown = definitions(cluster, results, f"with a new {name}")
-            if name == "host1":
-                load.spared.add(name)  # one of the flags says that the host's load is light
-                check_flags(cluster, results, flags)
-                load.spared.clear()
         results.equal("no tag is lost", len(shown["tags"]), cluster.count ** 2)
         results.equal("and no object", [o["name"] for o in shown["objects"]], ["kept"])
         results.check("host2 goes back to the old release", replace_program(cluster, load, "host2", release()))

@@ -1541,7 +1541,7 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [version, state, images, images_moving, copies, bytes, seconds, waits_for_upgrade, hosts]
+                required: [version, state, images, images_moving, copies, bytes, seconds, hosts]
                 properties:
                   version: {type: string}
                   state: {type: string}
@@ -1550,7 +1550,6 @@ paths:
                   copies: {type: integer}
                   bytes: {type: integer}
                   seconds: {type: integer}
-                  waits_for_upgrade: {type: array, items: {type: string}, description: It is always empty.}
                   left_out:
                     type: array
                     description: The hosts to which no replica can move at present.
@@ -2071,14 +2070,7 @@ paths:
       summary: Give an image its lost data back
       description: >-
         The body must have a Content-Length, and be exactly the data that the image had. A snapshot that shares blocks takes its stored form or its own bytes.
-        With `form=stored`, the body is instead the stored form of a queued image, as a mirror sends it. That needs share_snapshot_blocks and the same chunk_bytes.
-      parameters:
-      - {name: form, in: query, description: '`stored`, which needs size, sha512 and chunk_bytes.', schema: {type: string}}
-      - {name: size, in: query, description: Of the image., schema: {type: integer}}
-      - {name: sha512, in: query, description: 'Of the image, in hexadecimal.', schema: {type: string}}
-      - {name: chunk_bytes, in: query, description: Of the stored form., schema: {type: integer}}
-      - {name: added, in: query, description: 'The room of the chunks that this cluster lacked, for its estimates.', schema: {type: integer}}
-      - {name: dry_run, in: query, description: Only says whether this cluster accepts such a form., schema: {type: boolean}}
+        A request with `form=stored` is refused with 400.
       x-access: admin
       security:
       - {token: [admin]}
@@ -4168,7 +4160,7 @@ components:
     Drain:
       type: object
       required: [host, drain, paused, checking, empty, majority, address, may_stop, may_remove, images_left, bytes_left, copies, bytes, room_bytes,
-        images_without_room, replicas, replicas_then, images_incomplete, waits_for, waits_for_upgrade, unanswered_hosts, incomplete_images, unconfirmed_images]
+        images_without_room, replicas, replicas_then, images_incomplete, waits_for, unanswered_hosts, incomplete_images, unconfirmed_images]
       properties:
         host: {type: string}
         drain: {type: boolean}
@@ -4199,7 +4191,6 @@ components:
         replicas_then: {type: integer}
         images_incomplete: {type: integer}
         waits_for: {type: array, items: {type: string}}
-        waits_for_upgrade: {type: array, items: {type: string}, description: It is always empty.}
         unanswered_hosts: {type: array, items: {type: string}}
         incomplete_images: {type: array, items: {type: string}}
         unconfirmed_images: {type: array, items: {type: string}}

@@ -14,11 +14,6 @@
 
 #include "tessera/image.h"
 
-/* TSR_ECONFLICT unless a new image can keep the chunks that it has at another site, and its map if
- * it is @mapped. */
-int image_chunks_check_form(struct image_ctx *ctx, int64_t chunk_bytes, bool mapped,
-                            struct err *err);
-
 struct image_chunks_upload {
     const char *image;
     const char *manifest;        /* its name, which becomes the upload's fingerprint */

@@ -20,8 +20,6 @@ void image_empty_cb(void *arg, int status, json_t *result, const struct err *err
 void api_image_download(struct api_req *r);
 /* The same for a record, after the right to download it was checked. */
 void api_image_send(struct api_req *r, const json_t *record);
-/* Takes the body as the stored form of a mapped image. The caller has checked the rights for it. */
-void api_image_upload_stored(struct api_req *r, const struct image_stored_form *form);
 /* 200 with the result. */
 void image_json_cb(void *arg, int status, json_t *result, const struct err *err);
 /* The same for an image, of which the caller gets what it may see. */

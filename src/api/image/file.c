@@ -111,13 +111,12 @@ static int size_header(const struct api_req *r, int64_t *out)
     return text == NULL ? 0 : str_to_i64(text, 0, INT64_MAX, out);
 }
 
-static void upload_begin(struct api_req *r, bool stage, const struct image_stored_form *form)
+static void upload_begin(struct api_req *r, bool stage)
 {
     struct image_upload_options options = {.caller = &r->caller,
                                            .id = r->args[0],
                                            .content_length = http_content_length(r->http),
                                            .stage = stage,
-                                           .stored_form = form,
                                            .repeats = api_client_repeats(r),
                                            .rest_only = api_client_repeats(r) && host_lost(r),
                                            .key_attempt = r->key_attempt,
@@ -127,7 +126,6 @@ static void upload_begin(struct api_req *r, bool stage, const struct image_store
                                            .arg = r};
     struct image_upload *u = NULL;
     (void)size_header(r, &options.size_header);
-    options.size_header = form != NULL ? -1 : options.size_header;
     transfers_begin(http_conn(r->http), true, r->args[0]);
     image_upload_start(r->o->image, &options, &u);
     r->state = u;
@@ -137,19 +135,14 @@ static void upload_begin(struct api_req *r, bool stage, const struct image_store
 static void upload_run(struct api_req *r)
 {
     if (!image_awaits_abort(r, r->args[0], upload_run)) {
-        upload_begin(r, false, NULL);
+        upload_begin(r, false);
     }
-}
-
-void api_image_upload_stored(struct api_req *r, const struct image_stored_form *form)
-{
-    upload_begin(r, false, form);
 }
 
 static void stage_run(struct api_req *r)
 {
     if (!image_awaits_abort(r, r->args[0], stage_run)) {
-        upload_begin(r, true, NULL);
+        upload_begin(r, true);
     }
 }
 

@@ -14,8 +14,5 @@ json_t *form_stored_record(const json_t *record);
 json_t *form_asked_record(struct api_req *r, json_t *record);
 /* False: @text, which may be NULL, is no SHA-512 in hexadecimal digits. */
 bool form_take_sha512(struct image_stored_form *form, const char *text);
-/* PUT /v1/images/{}/data?form=stored, on a route for administrators: gives a queued image its data
- * in the stored form, as a mirror has got it. */
-void form_put_stored(struct api_req *r);
 
 #endif

@@ -75,7 +75,8 @@ void api_refill_put(struct api_req *r)
     struct image_refill *f = NULL;
     http_body_hear_out(r->http);
     if (form_stored_is_asked(r)) {
-        form_put_stored(r);
+        api_errorf(r, TSR_EINVAL,
+                   "This call does not take form=stored. If a mirror has sent it, upgrade that.");
         return;
     }
     json_auto_t *record = api_refill_record(r);

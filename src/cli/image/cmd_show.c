@@ -10,7 +10,6 @@
 #include "cli/image/wrong_format.h"
 #include "cli/replica/commands.h"
 #include "cli/terminal/table.h"
-#include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
@@ -121,23 +120,6 @@ static void print_properties(json_t *image)
             heading = "";
         }
     }
-}
-
-/* Scripts pick their lines from this table, which was the whole output before 0.4.0. */
-static void print_fields(json_t *image)
-{
-    static const char *const titles[] = {"FIELD", "VALUE!"};
-    struct table *table = table_new(titles, array_len(titles));
-    const char *key;
-    json_t *value;
-    json_object_foreach(image, key, value)
-    {
-        char_auto_t *text = json_is_string(value) ? NULL : json_text(value, NULL);
-        table_row(table,
-                  (const char *[]){key, json_is_string(value) ? json_string_value(value) : text});
-    }
-    (void)putchar('\n');
-    table_print(table);
 }
 
 /* --- what other calls tell ------------------------------------------------------------------ */
@@ -271,9 +253,6 @@ static void print_image(struct cli *cli, json_t *image, const json_t *task, cons
         const json_t *r = json_array_get(replicas, i);
         (void)printf("%sreplica on %s: %s\n", i == 0 ? "\n" : "", json_str_or(r, "host", "?"),
                      cmd_replica_state(r));
-    }
-    if (!terminal) {
-        print_fields(image);
     }
     if (fault == NULL) {
         faults_mention_unnamed(faults);

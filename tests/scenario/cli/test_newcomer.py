@@ -89,8 +89,7 @@ def failed_imports(cluster, results, admin, ann, bob, port):
 def show(results, ann):
     ann("tessera image set debian-9 --tag a --tag b --min-ram 2G --property os_distro=debian --property $'note=two\\nlines\\e[2J'")
     lines = [" ".join(line.split()) for line in ann("tessera image show debian-9").splitlines()]
-    results.check("a script finds the table of fields at the end", {"status active", "size 3000"} <= set(lines[lines.index("FIELD VALUE"):]))
-    lines = lines[:lines.index("FIELD VALUE")]
+    results.equal("a pipe gets each fact once", [line for line in lines if "debian-9" in line], ["Name debian-9"])
     wanted = ["Name debian-9", "Size 2.9 KiB (3000 bytes)", "Tags a, b", "Minimum RAM 2048 MiB", "os_distro=debian", "note=two lines?[2J"]
     results.equal("image show is for people", ([line for line in wanted if line not in lines], [line for line in lines if "/v2/" in line or "null" in line]), ([], []))
 

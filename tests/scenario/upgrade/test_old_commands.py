@@ -17,6 +17,9 @@ KEYSTONE = "http://127.0.0.1:9"  # nobody answers there
 FAIL = {"image show of none": 3, "host role, refused": 3, "host remove, refused": 3, "host remove of none": 3, "cluster init, again": 3,
         "cluster join, again": 3, "keystone register": 3, "wrong usage": 2, "no such command": 2,
         "status --check": 1}  # two hosts always have a warning
+# The changelog names these as removed.
+REMOVED = {"image show (text)": {"FIELD", "VALUE"}, "image show over the network (text)": {"FIELD", "VALUE"},
+           "rebalance --dry-run": {"/waits_for_upgrade"}}
 
 
 def mixed(folder, command, host):
@@ -163,7 +166,7 @@ def compare(results):
     results.equal(f"{version} does what this test asks for", failed, FAIL)
     for what, seen in found.items():
         for name, (code, fields, _) in expected.items():
-            gone = sorted(fields - seen[name][1])
+            gone = sorted(fields - seen[name][1] - REMOVED.get(name, set()))
             results.check(f"{what}: {name}", code == seen[name][0] and not gone,
                           "" if code == seen[name][0] and not gone else f"exit code {seen[name][0]}, was {code}; fields gone: {gone}; {seen[name][2]}")
 

@@ -58,7 +58,9 @@ def tenants(_site, results):
         queued = server.create(demo.call, night)
         path = f"/v1/images/{queued}/data?form=stored&chunk_bytes=262144&size=1&sha512={'0' * 128}"
         results.equal("and cannot send one", demo.call("PUT", path, b"data").status, 403)
-        results.equal("an administrator's must be valid", admin.call("PUT", path, b"data").status, 400)
+        refused = admin.call("PUT", path, b"data")
+        results.check("nor can an administrator", refused.status == 400 and b"not take form=stored" in refused.data, refused)
+        results.equal("the image stays queued", demo.call("GET", f"/v2/images/{queued}").json()["status"], "queued")
         results.check("another project's snapshot of that server is not compared", not nights.is_mapped(admin.call, server.upload(admin.call, server.night())))
         nights.operator(cluster)("config", "set", "delete_delay", "1d")
         demo.delete(image)

@@ -17,6 +17,7 @@ info:
     Pass a page's `next` as `marker`, unless it is a path. A page can be empty without being the last one.
     A host without a quorum marks old data with `X-Tessera-Stale`, its age in seconds.
     A change that goes through the cluster's log is applied once if you repeat it with the same `Idempotency-Key` header.
+    A change of an image gets 412 if the image is not as the header `X-Tessera-Expect` says (reference/api.md).
 servers:
 - {url: 'https://{host}:9292', variables: {host: {default: localhost}}}
 security:

@@ -21,6 +21,7 @@ void api_caller_rules(struct api_req *r)
 {
     const char *mirror = http_header(r->http, "X-Tessera-Mirror");
     api_caller_policy(r->o, &r->caller);
+    r->caller.expected = r->expected;
     (void)str_copy(r->caller.mirror_of, sizeof(r->caller.mirror_of), mirror != NULL ? mirror : "");
     (void)str_copy(r->caller.request_id, sizeof(r->caller.request_id), http_request_id(r->http));
 }

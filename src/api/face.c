@@ -12,6 +12,7 @@
  * disconnects, the handler's on_dead runs, and the memory is freed when the last service call has
  * returned (refs). */
 #include "api/face.h"
+#include "api/expectation.h"
 #include "api/request.h"
 #include "api/json_body.h"
 #include "api/stale.h"
@@ -89,6 +90,9 @@ static void long_turn(struct api_turn *turn)
 static void step_handler(struct api_req *r)
 {
     api_note_caller(r, &r->caller);
+    if (!api_expectation_read(r)) {
+        return;
+    }
     api_caller_rules(r);
     if (!api_stale_rights(r)) {
         return;
@@ -280,6 +284,7 @@ static const char *repeated(const struct http_req *http)
         "X-Auth-Token",           "X-Subject-Token",    "X-Service-Token",  "Content-Type",
         "X-OpenStack-Image-Size", "X-Image-Meta-Store", "Idempotency-Key",  "Range",
         "Content-Range",          "X-Tessera-Piece",    "X-Tessera-SHA256", "X-Tessera-Data",
+        "X-Tessera-Expect",
     };
     const char *name, *value;
     unsigned seen = 0;

@@ -118,6 +118,7 @@ struct api_req {
     struct http_params params;
     struct caller caller;
     json_t *body;        /* API_JSON */
+    json_t *expected;    /* api/expectation.h */
     bool stale;          /* a read that was served from old local state */
     bool confirmed;      /* a majority has answered this host since the request arrived */
     bool certain;        /* its refusal follows from the request alone, whatever the log has */

@@ -12,6 +12,7 @@ static void req_free(struct api_req *r)
     http_segments_free(&r->segments);
     http_params_free(&r->params);
     json_decref(r->body);
+    json_decref(r->expected);
     free(r->check_texts);
     free(r->ticket);
     json_decref(r->link);

@@ -49,6 +49,14 @@ void change_add(struct change *c, const char *key, json_t *record, json_t *facts
     }
 }
 
+void change_expect(struct change *c, const char *key, json_t *condition)
+{
+    json_t *value = condition != NULL ? condition : json_null();
+    if (json_object_set_new(json_obj(c->things, key), "condition", value) != 0) {
+        tsr_out_of_memory();
+    }
+}
+
 void change_foresee_refusal(struct change *c, const char *key, const char *why)
 {
     if (json_set_str(json_obj(c->things, key), "refusal", why) != 0) {
@@ -266,6 +274,7 @@ static int act_on_each(struct change *c)
         json_t *record = json_object_get(thing, "record");
         c->subject =
             (struct outcome_subject){json_str(thing, "label"), c->verb->done, c->verb->several};
+        c->condition = json_obj(thing, "condition");
         int rv = c->verb->act(c, record);
         if (rv == CLI_OK) {
             (void)json_array_append(c->done, record != NULL ? record : json_null());
@@ -297,10 +306,25 @@ int change_run(struct change *c)
     return act_on_each(c);
 }
 
+int change_try(struct change *c, const char *method, const char *path, const json_t *body,
+               json_t **out)
+{
+    struct connection *conn = &c->cli->conn;
+    conn->condition = c->condition;
+    int status = connection_try_checked(conn, method, path, body, out);
+    conn->condition = NULL;
+    if (status >= 200 && status < 300) {
+        c->condition = NULL;
+    }
+    return status;
+}
+
 int change_call(struct change *c, const char *method, const char *path, const json_t *body,
                 json_t **out)
 {
-    return outcome_call(c->cli, &c->subject, method, path, body, out);
+    json_auto_t *answer = NULL;
+    int status = change_try(c, method, path, body, &answer);
+    return outcome_of_reply(c->cli, &c->subject, status, answer, out);
 }
 
 void change_tell(const struct cli *cli, const struct outcome_subject *subject)

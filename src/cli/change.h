@@ -5,6 +5,7 @@
  * A command describes its steps in a struct change_verb, and calls change_run. A selection is a set
  * of things, each with the facts on which a yes depends. People take their time to answer, so after
  * a yes the command selects again, and acts only on what both selections have with the same facts.
+ * A thing can still change before its turn comes, so its request may also name a condition.
  *
  * Previews go to standard output, and questions to standard error. Each outcome is printed as it
  * happens. Calls that return an exit code print the reason for a failure. */
@@ -55,7 +56,8 @@ struct change {
     int refused;                    /* the exit code for the things that were left out */
 
     /* private */
-    json_t *things; /* key -> {label, record, facts, refusal} */
+    json_t *things;          /* key -> {label, record, facts, refusal, condition} */
+    const json_t *condition; /* of the thing that `act` is called for, until it has been changed */
 };
 void change_free(struct change *c);
 #define change_auto_t struct change __attribute__((cleanup(change_free)))
@@ -75,6 +77,9 @@ int change_ask(struct change *c);
  * such as "host host3". */
 void change_add(struct change *c, const char *key, json_t *record, json_t *facts,
                 const char *format, ...) __attribute__((format(printf, 5, 6)));
+/* The first request for the thing succeeds only under @condition (model/image_facts.h), which is
+ * taken. NULL: it has none. */
+void change_expect(struct change *c, const char *key, json_t *condition);
 /* The records show that the thing would be refused, so it is only reported. */
 void change_foresee_refusal(struct change *c, const char *key, const char *why);
 /* Whether the selection has that thing, and how many it has. Neither counts foreseen refusals. */
@@ -93,6 +98,9 @@ FILE *change_preview(const struct cli *cli);
 /* Sends a request for the thing that `act` was called for. Otherwise as cli_call. */
 int change_call(struct change *c, const char *method, const char *path, const json_t *body,
                 json_t **out);
+/* The same, but as connection_try_checked: it returns the HTTP status, and prints nothing. */
+int change_try(struct change *c, const char *method, const char *path, const json_t *body,
+               json_t **out);
 
 /* --- a change of one request ---------------------------------------------------------------- */
 

@@ -52,11 +52,9 @@ int outcome_tell_failure(const struct cli *cli, const struct outcome_subject *su
     return cli_fail(status, led);
 }
 
-int outcome_call(struct cli *cli, const struct outcome_subject *subject, const char *method,
-                 const char *path, const json_t *body, json_t **out)
+int outcome_of_reply(const struct cli *cli, const struct outcome_subject *subject, int status,
+                     json_t *answer, json_t **out)
 {
-    json_auto_t *answer = NULL;
-    int status = connection_try_checked(&cli->conn, method, path, body, &answer);
     if (status < 0 || status >= 300) {
         return outcome_tell_failure(cli, subject, status, answer);
     }
@@ -64,4 +62,12 @@ int outcome_call(struct cli *cli, const struct outcome_subject *subject, const c
         *out = json_incref(answer);
     }
     return CLI_OK;
+}
+
+int outcome_call(struct cli *cli, const struct outcome_subject *subject, const char *method,
+                 const char *path, const json_t *body, json_t **out)
+{
+    json_auto_t *answer = NULL;
+    int status = connection_try_checked(&cli->conn, method, path, body, &answer);
+    return outcome_of_reply(cli, subject, status, answer, out);
 }

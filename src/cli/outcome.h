@@ -19,5 +19,8 @@ int outcome_tell_failure(const struct cli *cli, const struct outcome_subject *su
 /* Sends a request as cli_call does. If it fails, the message names @subject. */
 int outcome_call(struct cli *cli, const struct outcome_subject *subject, const char *method,
                  const char *path, const json_t *body, json_t **out);
+/* The second half of that, for a request that was sent already. It borrows @answer. */
+int outcome_of_reply(const struct cli *cli, const struct outcome_subject *subject, int status,
+                     json_t *answer, json_t **out);
 
 #endif

@@ -9,12 +9,14 @@
 #include "tessera/base/buf.h"
 #include "tessera/base/need.h"
 #include "tessera/base/redact.h"
+#include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/client/format.h"
 #include "tessera/client/interrupt.h"
 #include "tessera/client/login.h"
 #include "tessera/client/observer.h"
+#include "tessera/model/image_facts.h"
 #include "tessera/model/reason.h"
 
 void connection_keep_open(struct connection *conn)
@@ -256,6 +258,17 @@ static bool is_safe_to_repeat(const char *method, const char *path)
     return strcmp(method, "GET") == 0;
 }
 
+/* NULL: the call has no condition. The caller frees the result. */
+static char *condition_header(const struct connection *conn)
+{
+    if (conn->condition == NULL) {
+        return NULL;
+    }
+    struct buf line = {0};
+    char_auto_t *text = tsr_need(json_dumps(conn->condition, JSON_COMPACT | JSON_ENSURE_ASCII));
+    return tsr_need(buf_printf(&line, "%s: %s", IMAGE_EXPECT_HEADER, text) == 0 ? line.data : NULL);
+}
+
 int connection_try_with(struct connection *conn, enum retry_policy retry, const char *method,
                         const char *path, const json_t *body, json_t **out)
 {
@@ -273,6 +286,10 @@ int connection_try_with(struct connection *conn, enum retry_policy retry, const 
     }
     connection_site(&site, conn);
     request.method = method;
+    char_auto_t *condition = condition_header(conn);
+    const char *const headers[] = {condition};
+    request.headers = headers;
+    request.header_count = condition != NULL;
     int status = site_send_json(&link, path, &request, body, &reply, &err);
     if (status < 0) {
         if (out != NULL) {
@@ -282,6 +299,11 @@ int connection_try_with(struct connection *conn, enum retry_policy retry, const 
     }
     if (out != NULL) {
         *out = reply.body.size > 0 ? json_parse(reply.body.data, reply.body.size) : NULL;
+    }
+    if (condition != NULL) {
+        char value[8];
+        conn->checks_conditions =
+            http_client_header(&reply, IMAGE_EXPECT_CHECKED_HEADER, value, sizeof(value));
     }
     connection_note_age(conn, &reply);
     http_client_reply_free(&reply);

@@ -85,7 +85,9 @@ static void submit_cb(struct meta_submit *req, int status, json_t *result, const
 
 static const char *quota_of(const json_t *command)
 {
-    const char *op = json_str_or(command, "op", "");
+    const json_t *parts = json_arr(command, "commands");
+    const json_t *own = parts != NULL ? json_array_get(parts, json_array_size(parts) - 1) : command;
+    const char *op = json_str_or(own, "op", "");
     if (strcmp(op, "member.add") == 0) {
         return "image_member_quota";
     }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "image/expected_change.h"
 #include "image/fields.h"
 #include "image/render.h"
 
@@ -136,10 +137,10 @@ void image_member_add(struct image_ctx *ctx, const struct caller *caller, const 
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }
-    change_submit_keyed(ctx, caller,
-                        json_pack("{s:s, s:s, s:s, s:i}", "op", "member.add", "id", id, "member",
-                                  json_str(body, "member"), "quota", ctx->limits->member_quota),
-                        RESULT_MEMBER, cb, arg);
+    expected_submit(ctx, caller, ACT_MEMBER_ADD,
+                    json_pack("{s:s, s:s, s:s, s:i}", "op", "member.add", "id", id, "member",
+                              json_str(body, "member"), "quota", ctx->limits->member_quota),
+                    RESULT_MEMBER, cb, arg);
 }
 
 static bool status_ok(const char *status)
@@ -181,10 +182,10 @@ void image_member_status(struct image_ctx *ctx, const struct caller *caller, con
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }
-    change_submit_keyed(ctx, caller,
-                        json_pack("{s:s, s:s, s:s, s:s}", "op", "member.status", "id", id, "member",
-                                  project, "status", status),
-                        RESULT_MEMBER, cb, arg);
+    expected_submit(ctx, caller, ACT_MEMBER_STATUS,
+                    json_pack("{s:s, s:s, s:s, s:s}", "op", "member.status", "id", id, "member",
+                              project, "status", status),
+                    RESULT_MEMBER, cb, arg);
 }
 
 static int remove_check(struct meta_view *view, const struct caller *caller, const char *id,
@@ -212,8 +213,8 @@ void image_member_remove(struct image_ctx *ctx, const struct caller *caller, con
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }
-    change_submit_keyed(
-        ctx, caller,
+    expected_submit(
+        ctx, caller, ACT_MEMBER_REMOVE,
         json_pack("{s:s, s:s, s:s}", "op", "member.remove", "id", id, "member", project),
         RESULT_NONE, cb, arg);
 }

@@ -18,6 +18,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/image/expected.h"
 #include "tessera/meta.h"
 #include "tessera/model/image_fields.h"
 #include "tessera/model/image_status.h"
@@ -83,7 +84,7 @@ static int evaluate(struct replacement *r, json_t *commands, struct err *err)
     if (r->switched && (rv == TSR_ENOENT || (rv == 0 && is_overtaken(r->record, record)))) {
         return 0;
     }
-    if (rv != 0) {
+    if (rv != 0 || (rv = expected_check(r->ctx, view, &r->caller, record, err)) != 0) {
         return rv;
     }
     if (!image_status_in(record, IMAGE_ACTIVE)) {
@@ -122,6 +123,7 @@ static void note_switch(struct replacement *r, const json_t *result)
 {
     json_t *switched = json_obj(notice_result(result), "image");
     r->switched = true;
+    r->caller.expected = NULL; /* the switch itself has changed the image */
     if (switched != NULL) {
         json_decref(r->record);
         r->record = json_incref(switched);

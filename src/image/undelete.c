@@ -10,6 +10,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/image/replace.h"
+#include "tessera/image/expected.h"
 #include "tessera/meta.h"
 #include "tessera/meta/soft_delete.h"
 #include "tessera/meta/usage.h"
@@ -129,6 +130,7 @@ static int plan_undeletion(const struct undeletion *u, json_t **command_out, str
     json_auto_t *image = NULL, *commands = tsr_need(json_array());
     int rv = meta_view_open(u->ctx->meta, &view);
     if (rv != 0 || (rv = undelete_find(view, &u->caller, u->id, ACT_DELETE, &image, err)) != 0 ||
+        (rv = expected_check(u->ctx, view, &u->caller, image, err)) != 0 ||
         (rv = succession_of_undeleted(view, image, commands)) != 0) {
         return rv;
     }
@@ -184,7 +186,10 @@ static int find_to_purge(struct image_ctx *ctx, const struct caller *caller, con
 {
     meta_view_auto_t *view = NULL;
     int rv = meta_view_open(ctx->meta, &view);
-    return rv == 0 ? undelete_find(view, caller, id, ACT_DELETE, image_out, err) : rv;
+    if (rv != 0 || (rv = undelete_find(view, caller, id, ACT_DELETE, image_out, err)) != 0) {
+        return rv;
+    }
+    return expected_check(ctx, view, caller, *image_out, err);
 }
 
 void undelete_purge(struct image_ctx *ctx, const struct caller *caller, const char *id, image_cb cb,

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "image/expected_change.h"
 #include "image/fields.h"
 #include "image/location.h"
 #include "image/patch.h"
@@ -18,6 +19,7 @@
 #include "tessera/model/image_status.h"
 #include "tessera/base/need.h"
 #include "tessera/image/ceph.h"
+#include "tessera/image/expected.h"
 #include "tessera/image/pieces.h"
 #include "tessera/meta.h"
 #include "tessera/base/str.h"
@@ -120,7 +122,7 @@ static int evaluate(const struct patch_run *p, json_t **record_out, json_t **com
         return rv;
     }
     rv = image_find(view, &p->caller, p->id, ACT_MODIFY, record_out, err);
-    if (rv != 0) {
+    if (rv != 0 || (rv = expected_check(p->ctx, view, &p->caller, *record_out, err)) != 0) {
         return rv;
     }
     (void)image_pieces_show_saving(view, *record_out);
@@ -194,7 +196,7 @@ static void checked_submit(struct image_ctx *ctx, const struct caller *caller, c
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }
-    change_submit_keyed(ctx, caller, command, RESULT_NONE, cb, arg);
+    expected_submit(ctx, caller, action, command, RESULT_NONE, cb, arg);
 }
 
 /* A delay that cannot be read must not count as none. */

@@ -31,10 +31,12 @@ struct connection {
     void *look_arg;
     struct http_client_session *session; /* see connection_keep_open; may be NULL */
     bool sends_password;                 /* as in struct site_link */
+    const json_t *condition;             /* of a change (model/image_facts.h); may be NULL */
 
     /* What the host has said of itself in its last answer. */
     bool stale, removed;
-    bool told_age; /* the user knows that the answers are old */
+    bool checks_conditions; /* every host does, by the last answer to a request that had one */
+    bool told_age;          /* the user knows that the answers are old */
 };
 
 void connection_free(struct connection *conn);

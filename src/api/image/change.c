@@ -2,6 +2,7 @@
  * once more. New data may also have to wait for the abort of an earlier upload. */
 #include <stdlib.h>
 
+#include "api/expectation.h"
 #include "api/image/face.h"
 #include "api/impossible.h"
 #include "image/upload/reclaim.h"
@@ -21,7 +22,7 @@ static void change_barrier_cb(struct meta_barrier *barrier, int status)
     }
     const struct image_step *step = r->state;
     r->state = NULL;
-    if (api_token_again(r) && !api_replay(r)) {
+    if (api_token_again(r) && !api_replay(r) && api_expectation_holds(r)) {
         step->run(r);
     }
 }

@@ -6,6 +6,7 @@
 
 #include "api/v1/cluster.h"
 #include "api/v1/pair.h"
+#include "api/expectation.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/identity/asker.h"
@@ -289,6 +290,9 @@ static void replicas_put(struct api_req *r)
     meta_view_close(view);
     if (rv != 0) {
         api_errorf(r, rv, "No image found with ID %s", r->args[0]);
+        return;
+    }
+    if (!api_expectation_holds(r)) {
         return;
     }
     api_cluster_call(r, "image.replicas",

@@ -3,6 +3,7 @@
  * first, as an upload in that format would be. */
 #include <string.h>
 
+#include "api/expectation.h"
 #include "api/v1/cluster.h"
 #include "tessera/base/assert.h"
 #include "tessera/image/disk_formats.h"
@@ -27,6 +28,9 @@ static void examined(void *arg, int status, json_t *result, const struct err *er
     }
     if (!json_bool(result, "ok", false)) {
         api_errorf(r, TSR_EMEDIA, "%s", json_str_or(result, "finding", "The data is not known."));
+        return;
+    }
+    if (!api_expectation_holds(r)) {
         return;
     }
     api_cluster_call(r, "image.format",

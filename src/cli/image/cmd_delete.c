@@ -16,6 +16,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
+#include "tessera/model/image_facts.h"
 #include "tessera/model/image_form.h"
 #include "tessera/model/image_status.h"
 
@@ -178,14 +179,18 @@ static void show(struct change *c)
 
 /* --- acting --------------------------------------------------------------------------------- */
 
-/* A filter can select thousands of images, and an upload may finish while the others go. */
+/* A filter can select thousands of images, and an upload may finish while the others go. Glance and
+ * hosts of 2.0.0 ignore the condition of the request, so this looks just before it. */
 static int check_unchanged(struct change *c, const char *path, const json_t *image)
 {
     json_auto_t *now = NULL;
-    if (connection_try(&c->cli->conn, "GET", path, NULL, &now) != 200) {
-        return CLI_OK; /* the deletion meets the same trouble, and tells it */
+    int status = connection_try_checked(&c->cli->conn, "GET", path, NULL, &now);
+    if (status != 200) {
+        (void)fprintf(stderr, "tessera: %s was not deleted, because it could not be read again\n",
+                      c->subject.label);
+        return outcome_tell_failure(c->cli, NULL, status, now);
     }
-    json_auto_t *before = image_change_facts(image), *after = image_change_facts(now);
+    json_auto_t *before = image_facts_of(image), *after = image_facts_of(now);
     if (json_equal(before, after)) {
         return CLI_OK;
     }
@@ -200,7 +205,8 @@ static int remove_image(struct change *c, json_t *image)
     char path[128];
     (void)snprintf(path, sizeof(path), "%s/%.64s", r->purges ? "/v1/deleted-images" : "/v2/images",
                    json_str_or(image, "id", ""));
-    int rv = r->filtered && !r->purges ? check_unchanged(c, path, image) : CLI_OK;
+    bool looks = r->filtered && !r->purges && !c->cli->conn.checks_conditions;
+    int rv = looks ? check_unchanged(c, path, image) : CLI_OK;
     if (rv == CLI_OK && (rv = change_call(c, "DELETE", path, NULL, NULL)) == CLI_OK &&
         !c->cli->json) {
         images_tell(image, r->purges ? "was purged" : "was deleted");

@@ -2,22 +2,16 @@
 
 #include "cli/image/deleted.h"
 #include "cli/image/images.h"
+#include "cli/image/versions.h"
 #include "tessera/base/need.h"
-#include "tessera/client/metadata.h"
-
-json_t *image_change_facts(const json_t *image)
-{
-    json_t *facts = metadata_of(image, NULL);
-    (void)json_object_set(facts, "status", json_object_get(image, "status"));
-    (void)json_set_int(facts, "size", json_int(image, "size", -1));
-    return facts;
-}
+#include "tessera/model/image_facts.h"
 
 void image_change_add(struct change *c, json_t *image)
 {
     const char *id = json_str_or(image, "id", "");
-    change_add(c, id, image, image_change_facts(image), "image \"%s\" (%s)",
+    change_add(c, id, image, image_facts_of(image), "image \"%s\" (%s)",
                json_str_or(image, "name", ""), id);
+    change_expect(c, id, image_facts_condition(image));
 }
 
 static int select_shown(struct change *c)
@@ -37,12 +31,25 @@ static int select_shown(struct change *c)
     return CLI_OK;
 }
 
+/* Nothing was shown, so the user relies only on the @word still meaning @image. Expecting more
+ * would let jobs that change one image at the same time refuse each other. */
+static json_t *condition_of_word(const char *word, const json_t *image)
+{
+    if (!versions_by_name(word, image)) {
+        return NULL;
+    }
+    return tsr_need(json_pack("{s:s?, s:s?, s:b}", "name", json_str(image, "name"), "owner",
+                              json_str(image, "owner"), "os_hidden",
+                              json_bool(image, "os_hidden", false)));
+}
+
 static int select_named(struct change *c, enum lookup_purpose purpose, const char *word)
 {
     json_auto_t *image = NULL;
     int rv = lookup_record(c->cli, purpose, word, &image);
     if (rv == CLI_OK) {
         image_change_add(c, image);
+        change_expect(c, json_str_or(image, "id", ""), condition_of_word(word, image));
     }
     return rv;
 }

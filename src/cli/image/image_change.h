@@ -5,9 +5,7 @@
 #include "cli/change.h"
 #include "cli/image/lookup.h"
 
-/* What a yes for @image depends on: its status, its size, and all that users can set. A new
- * reference. */
-json_t *image_change_facts(const json_t *image);
+/* The image is changed only while all its facts hold (model/image_facts.h). */
 void image_change_add(struct change *c, json_t *image);
 
 /* These select the images that the operands name, or deleted ones. They fail if one is not found,

@@ -227,8 +227,10 @@ static int send_switch(struct cli *cli, const char *id, struct switching *s, jso
     add_parameter(&path, "name", s->name);
     add_parameter(&path, "visibility", s->visibility);
     add_parameter(&path, "from", s->from);
-    int status = connection_try_checked(&cli->conn, "POST",
-                                        tsr_need(path.failed ? NULL : path.data), NULL, &answer);
+    const char *target = tsr_need(path.failed ? NULL : path.data);
+    int status = s->change != NULL
+                     ? change_try(s->change, "POST", target, NULL, &answer)
+                     : connection_try_checked(&cli->conn, "POST", target, NULL, &answer);
     s->was_made = status == 200;
     s->is_unfit = status == 415;
     if (s->was_made) {

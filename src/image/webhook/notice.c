@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "image/change.h"
+#include "image/expected_change.h"
 #include "image/webhook/describe.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/json.h"
@@ -71,7 +72,7 @@ static bool is_told(const json_t *command)
         "image.undelete", "member.add",   "member.status",  "image.soft_delete", "member.remove"};
     for (size_t i = 0; i < array_len(ops); i++) {
         if (strcmp(json_str_or(command, "op", ""), ops[i]) == 0) {
-            return true;
+            return !expected_is_check(command);
         }
     }
     return false;

@@ -1,0 +1,112 @@
+/* The log's commands know no conditions. So the host compares the facts, and sends the change in a
+ * batch behind an image.update that only checks the version of the record which it has compared.
+ * The version also moves when no fact does, as with a moved replica, and then the host compares
+ * again. That check is no `guard`, because the last attempt of meta/amend.c goes without those. */
+#include "tessera/image/expected.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "image/expected_change.h"
+#include "image/fields.h"
+#include "tessera/base/need.h"
+#include "tessera/image/pieces.h"
+#include "tessera/model/image_facts.h"
+
+int expected_check(const struct image_ctx *ctx, struct meta_view *view, const struct caller *caller,
+                   const json_t *record, struct err *err)
+{
+    if (caller->expected == NULL) {
+        return 0;
+    }
+    char shown[IMAGE_SHORT];
+    json_auto_t *copy = tsr_need(json_deep_copy(record));
+    (void)image_pieces_show_saving(view, copy);
+    json_auto_t *seen = tsr_need(image_render(copy));
+    image_show(&ctx->limits->shown, caller, seen);
+    const char *key = image_facts_unmet(caller->expected, seen);
+    if (key == NULL) {
+        return 0;
+    }
+    if (strcmp(key, IMAGE_EXPECT_ALL) == 0) {
+        return err_set(err, TSR_EPRECONDITION, "The image has changed since it was selected.");
+    }
+    return err_set(err, TSR_EPRECONDITION,
+                   "The image has changed since it was selected: '%s' has another value.",
+                   field_short(key, shown));
+}
+
+struct expected_change {
+    struct image_ctx *ctx;
+    struct caller caller;
+    enum image_action action;
+    json_t *command;
+    enum change_result result;
+    unsigned attempts;
+    image_cb cb;
+    void *arg;
+};
+
+static void release(struct expected_change *e)
+{
+    json_decref(e->caller.expected);
+    json_decref(e->command);
+    free(e);
+}
+
+static int plan(const struct expected_change *e, json_t **batch_out, struct err *err)
+{
+    const char *id = json_str_or(e->command, "id", "");
+    meta_view_auto_t *view = NULL;
+    json_auto_t *record = NULL;
+    int rv = meta_view_open(e->ctx->meta, &view);
+    if (rv != 0 || (rv = image_find(view, &e->caller, id, e->action, &record, err)) != 0 ||
+        (rv = expected_check(e->ctx, view, &e->caller, record, err)) != 0) {
+        return rv;
+    }
+    json_t *check = json_pack("{s:s, s:s, s:O, s:b}", "op", "image.update", "id", id, "version",
+                              json_object_get(record, "version"), "expected", true);
+    *batch_out = change_batch(json_deep_copy(e->command), 0, check);
+    return 0;
+}
+
+static void attempt(struct expected_change *e);
+
+static void attempted(void *arg, int status, json_t *result, const struct err *err)
+{
+    struct expected_change *e = arg;
+    if (status == TSR_EVERSION && e->attempts < IMAGE_ATTEMPTS) {
+        attempt(e);
+        return;
+    }
+    e->cb(e->arg, status, result, err);
+    release(e);
+}
+
+static void attempt(struct expected_change *e)
+{
+    struct err err = {0};
+    uint8_t id[COMMAND_ID_SIZE];
+    json_t *batch = NULL;
+    int rv = plan(e, &batch, &err);
+    if (rv != 0) {
+        change_answer(e->ctx, rv, NULL, &err, e->cb, e->arg);
+        release(e);
+        return;
+    }
+    bool keyed = change_key(&e->caller, e->attempts++, batch, id);
+    change_submit(e->ctx, batch, keyed ? id : NULL, e->result, attempted, e);
+}
+
+void expected_submit(struct image_ctx *ctx, const struct caller *caller, enum image_action action,
+                     json_t *command, enum change_result result, image_cb cb, void *arg)
+{
+    if (caller->expected == NULL || command == NULL) {
+        change_submit_keyed(ctx, caller, command, result, cb, arg);
+        return;
+    }
+    struct expected_change *e = tsr_need(malloc(sizeof(*e)));
+    *e = (struct expected_change){ctx, *caller, action, command, result, 0, cb, arg};
+    json_incref(e->caller.expected);
+    attempt(e);
+}

@@ -1,6 +1,7 @@
 // The events of one image, for its panel. Only its owner and administrators get any.
 import { call } from './api.js';
 import { row } from './events.js';
+import { onForget } from './session.js';
 import { html, nothing, smallButton, update } from './ui.js';
 import { optional } from './work.js';
 
@@ -11,6 +12,7 @@ const FRESH_MS = 2000;
 /** list: the newest first; after: the last event of any image that the host has looked at. */
 const nothingOf = (id) => ({ id, list: [], after: 0, all: false, busy: false, at: 0 });
 let known = nothingOf('');
+onForget(() => (known = nothingOf('')));
 
 async function read(mine) {
   mine.busy = true;

@@ -4224,9 +4224,10 @@ components:
                 no_cluster and new_host (503) come from a host that is in no cluster; new_host has found no data either.
                 job_canceled (409) refuses a request that belongs to a canceled job.
                 upload_exists (409) has the upload's id in `id`. piece_checksum (400) means that a piece arrived damaged.
-                ova, vmdk_part, incomplete, unsafe and wrong_format (415) say why an image's data is refused.
+                ova, disk_choice, vmdk_part, incomplete, unsafe and wrong_format (415) say why an image's data is refused.
+                disk_choice means that another disk of the archive must be named.
               enum: [no_room, limit, no_leader, checking, unknown_request, no_cluster, new_host, job_canceled,
-                     upload_exists, piece_checksum, ova, vmdk_part, incomplete, unsafe, wrong_format]
+                     upload_exists, piece_checksum, ova, disk_choice, vmdk_part, incomplete, unsafe, wrong_format]
             id: {type: string, description: What the reason refers to.}
     Event:
       type: object

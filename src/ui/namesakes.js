@@ -1,9 +1,10 @@
 // An upload or import under a name that is listed already. It either replaces that version, or makes a second match.
 import { call } from './api.js';
 import { Failure, unlessGone } from './failure.js';
+import { openness } from './history.js';
 import { hasData, kindOf, readImages } from './list.js';
 import { isDescribed, unstatedSettings } from './machine.js';
-import { may } from './rights.js';
+import { may, mayBe } from './rights.js';
 import { isAdmin, session } from './session.js';
 import { html, labelled, note, nothing, notify, options, update } from './ui.js';
 import { switchTo } from './versions.js';
@@ -37,7 +38,7 @@ function lookUp(form) {
 
 function replaceable(form) {
   const own = lookUp(form).filter((image) => isOwn(image) && hasData(image) && kindOf(image) === 'images');
-  return own.find((image) => may('modify_image', image));
+  return own.find((image) => may('modify_image', image) && mayBe(image.visibility));
 }
 
 /** The version that the user has chosen to replace, or nothing. */
@@ -82,7 +83,10 @@ export function namesakeFields(form, stated, mayBeExport) {
   return html`${note(explanation)}${offer}${fields.length ? html`<div class="row">${fields}</div>` : nothing}`;
 }
 
-/** {fields, replaces} of the job. A new version stays hidden until it has its data. */
+/** Hiding closes nothing, and the switch may never come. A shared image has no readers before it gets the members. */
+const closedVisibility = ({ visibility }) => (openness(visibility) > openness('shared') ? 'shared' : visibility);
+
+/** {fields, replaces} of the job. A new version stays hidden and closed until its switch. */
 export async function withReplacement(form, fields) {
   lookUp(form);
   await Promise.race([form.lookup.done, pause(2000)]);
@@ -92,11 +96,11 @@ export async function withReplacement(form, fields) {
   const listed = replacedBy(form);
   const machine = Object.fromEntries(Object.entries(form.machine).filter(([, value]) => value));
   return listed
-    ? { fields: { ...machine, ...fields, visibility: listed.visibility, os_hidden: true }, replaces: listed.id }
+    ? { fields: { ...machine, ...fields, visibility: closedVisibility(listed), os_hidden: true }, replaces: listed.id }
     : { fields };
 }
 
-/** Lists the image in the place of the version with that ID. */
+/** Lists the image in the place of the version with that ID, with the visibility which that one has by now. */
 export async function replaceWith(image, id) {
   const listed = await call('GET', `/v2/images/${id}`).catch(unlessGone);
   if (!listed) {
@@ -109,5 +113,5 @@ export async function replaceWith(image, id) {
       help: 'Add them with “Edit…”, and then make it the current version.',
     });
   }
-  await switchTo(image, { from: id });
+  await switchTo(image, { from: id, visibility: listed.visibility });
 }

@@ -232,9 +232,13 @@ function importCard(job) {
     ${failed ? [problem(job.error), job.error.otherDisk ? disksField(job) : nothing] : nothing}</section>`;
 }
 
+/** The image may have been edited since the card has appeared. */
+const makeCurrentFrom = async (job) =>
+  perform(ACTIONS.replace, await call('GET', `/v2/images/${job.made.id}`), () => closeJob(job));
+
 const doneCard = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
   <div class="marked"><b dir="auto">${job.fields.name}</b> ${outcomeOf(job)}<span class="sp"></span>
-    ${job.unlisted ? smallButton(ACTIONS.replace.label, () => perform(ACTIONS.replace, job.made)) : nothing}
+    ${job.unlisted ? smallButton(ACTIONS.replace.label, () => makeCurrentFrom(job)) : nothing}
     ${smallButton('Close', () => closeJob(job))}</div>
   ${problem(job.unlisted)}${job.flaws.map((flaw) => note(`${flaw}.`))}${job.report || nothing}</section>`;
 

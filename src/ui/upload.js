@@ -2,6 +2,7 @@
 // Files are sent one after the other. export.js has the steps of a job, and progress.js its card.
 import { call } from './api.js';
 import { Failure, refusalIn, reworded, unlessGone } from './failure.js';
+import { publishedAt } from './history.js';
 import { flawOf, hasData, nameOf, readQuota, reread } from './list.js';
 import { guardLeaving } from './login.js';
 import { compareMarks, markOf } from './marks.js';
@@ -115,8 +116,16 @@ async function announce([first, ...others], unlisted) {
 
 /** Returns why the job's image has not replaced the listed version, if it was to do that. */
 async function failedSwitch(job, image) {
-  if (!job.replaces || job.takenOver || job.over || !image.os_hidden) {
+  if (!job.replaces || !image.os_hidden) {
     return null;
+  }
+  const objection = [
+    publishedAt(image) && 'It has been the listed version already, and somebody has hidden it since.',
+    job.takenOver && 'Its import was repeated elsewhere, so this page has not replaced the listed version.',
+    job.over && 'The upload was paused before it could replace the listed version.',
+  ].find(Boolean);
+  if (objection) {
+    return new Failure(objection);
   }
   const { replaceWith } = await import('./namesakes.js');
   return replaceWith(image, job.replaces).then(() => null, (refusal) => refusal);

@@ -165,6 +165,84 @@ def import_replaces(me, vendor):
     me.results.equal("an export with one disk replaces it", sums_of(me, "app"), single.sums)
 
 
+def begin_replacement(me, url):
+    """Returns the ID of the new version."""
+    me.click("Import from URL")
+    me.fill("dialog [name=url]", url)
+    choose_replacement(me)
+    me.answer("Import")
+    return next(image["id"] for image in me.team.images("visibility=all&os_hidden=true") if not image["checksum"])
+
+
+def listed_now(me):
+    return [(image["id"], image["visibility"]) for image in me.team.images("visibility=all&name=app")]
+
+
+def replacement_of_an_open_name(me, vendor):
+    stranger = Team(me.cluster, "stranger")
+    me.team.add("app", DISK, visibility="community")
+    for n, visibility in enumerate(("community", "private")):
+        vendor.gate.clear()
+        new = begin_replacement(me, vendor.publish("app.raw", DISK * (n + 2)))
+        seen = stranger.client.call("GET", f"/v2/images/{new}", token=stranger.token)
+        me.results.equal("no other project finds the version before its switch", seen.status, 404)
+        me.team.set(listed_now(me)[0][0], visibility=visibility)
+        vendor.gate.set()
+        lib.wait_at_most(lambda: listed_now(me) == [(new, visibility)], 60, 0.2)
+        me.results.equal(f"it is listed as {visibility}, as the name is by then", listed_now(me), [(new, visibility)])
+        me.need(f"!document.querySelector('{card('app')}')")
+    me.team.set(new, visibility="public")
+    me.click("Import from URL")
+    me.fill("dialog [name=name]", "app")
+    me.sees("With a second match")
+    me.check("who may not publish gets no offer to replace", "Replace the listed version" not in me.page.text())
+
+
+def replacement_that_was_rolled_back(me, vendor):
+    old = me.team.add("app", DISK)
+    vendor.gate.clear()
+    new = begin_replacement(me, vendor.publish("app.raw", DISK * 2))
+    back = as_another_browser(me)
+    vendor.gate.set()
+    lib.wait_for(lambda: me.team.record(new)["status"] == "active", 60)
+    for winner in new, old:
+        me.team.call("POST", f"/v1/images/{winner}/replace")
+    back()
+    me.need("!!document.querySelector('.done')")
+    me.results.equal("the page does not publish a withdrawn version again", listed_now(me), [(old, "shared")])
+    me.sees("stays hidden")
+
+
+def replacement_corrected_elsewhere(me, vendor):
+    old = me.team.add("app", DISK)
+    new = begin_replacement(me, vendor.publish("wrong.raw"))
+    me.need(f"!!document.querySelector('{card('app')} .note.er')")
+    back = as_another_browser(me)
+    method = {"name": "web-download", "uri": vendor.publish("right.raw", DISK * 2)}
+    me.team.call("POST", f"/v2/images/{new}/import", {"method": method})
+    lib.wait_for(lambda: me.team.record(new)["status"] == "active", 60)
+    back()
+    me.need("!!document.querySelector('.done')")
+    me.results.equal("data that somebody else has chosen replaces nothing", listed_now(me), [(old, "shared")])
+    me.sees("stays hidden")
+    me.click("Make current version", ".done")
+    me.answer("Make current")
+    me.results.equal("until the user says so", [image for image, _ in listed_now(me)], [new])
+    me.need("!document.querySelector('.done')", 10)
+
+
+def signature_is_not_published(me, vendor):
+    stranger = Team(me.cluster, "reader")
+    for name, contents in ("good", [Build(9, disks=1).ova]), ("missing", []):
+        begin_import(me, vendor.publish(f"{name}.ova", *contents) + "?signature=sesame", name)
+        me.sees("good is ready" if contents else "404", 60)
+        image = images_of(me, name)[0]["id"]
+        me.team.set(image, visibility="community")
+        for path in f"/v2/images/{image}", f"/v2/images/{image}/tasks", f"/v1/images/{image}/about":
+            reply = stranger.client.call("GET", path, token=stranger.token)
+            me.check(f"another project reads no signature in {path}", b"sesame" not in reply.data, reply.data)
+
+
 def hosts_that_wait_for_keystone(me, _):
     """Such hosts answer, but cannot check the token."""
     me.page.js("""((real) => (window.fetch = (url, init) => (`${url}`.endsWith('/v1/endpoints') && window.hangs
@@ -180,7 +258,8 @@ def hosts_that_wait_for_keystone(me, _):
 
 STORIES = (replaced_archive, signed_url_in_a_new_tab, further_disk_in_another_browser, corrected_in_another_browser,
            archive_without_descriptor, refusal_after_a_reload, upload_replaces, import_replaces,
-           hosts_that_wait_for_keystone)
+           replacement_of_an_open_name, replacement_that_was_rolled_back, replacement_corrected_elsewhere,
+           signature_is_not_published, hosts_that_wait_for_keystone)
 
 
 def run(vendor, chosen, cluster, results):

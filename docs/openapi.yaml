@@ -4262,7 +4262,7 @@ components:
         detail: {type: string, description: 'Why an upload has failed, or as in the warning of warning.raised.'}
     EventValues:
       type: object
-      description: Those of these fields of an image that have changed. Only administrators get the former owner.
+      description: Those of these fields of an image that have changed. Only administrators get the former owner, and the former name if the owner has changed too.
       properties:
         name: {type: [string, 'null']}
         visibility: {type: string}

@@ -66,6 +66,11 @@ int image_change_select(struct change *c, enum lookup_purpose purpose)
     return rv;
 }
 
+int image_change_select_first(struct change *c, enum lookup_purpose purpose)
+{
+    return c->shown != NULL ? select_shown(c) : select_named(c, purpose, c->cli->argv[0]);
+}
+
 int image_change_select_deleted(struct change *c, enum lookup_purpose purpose)
 {
     json_auto_t *entries = tsr_need(json_array());
@@ -90,7 +95,7 @@ struct one {
 
 static int select_first(struct change *c)
 {
-    return select_named(c, ((const struct one *)c->verb)->purpose, c->cli->argv[0]);
+    return image_change_select_first(c, ((const struct one *)c->verb)->purpose);
 }
 
 int image_change_for(struct cli *cli, enum lookup_purpose purpose, const char *done,

@@ -11,6 +11,7 @@ void image_change_add(struct change *c, json_t *image);
 /* These select the images that the operands name, or deleted ones. They fail if one is not found,
  * so that a mistyped name changes nothing. The second selection goes by the ids that were shown. */
 int image_change_select(struct change *c, enum lookup_purpose purpose);
+int image_change_select_first(struct change *c, enum lookup_purpose purpose); /* one operand */
 int image_change_select_deleted(struct change *c, enum lookup_purpose purpose);
 
 /* Changes the one image that the first operand names. @act gets its record. */

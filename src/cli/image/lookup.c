@@ -11,6 +11,7 @@
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/model/image_status.h"
 #include "tessera/model/image_version.h"
 
 enum { MATCHES_SHOWN = 5 };
@@ -379,7 +380,7 @@ static bool is_of_strangers(enum lookup_purpose purpose, const struct namesakes 
 }
 
 /* An image may be called like the id of another one, say of the one that it was copied from. So an
- * id comes first, then a name, and then a part of an id. *@image_out is as with is_id. */
+ * id comes first, then a name, and then a part of an id. *@image_out may stay NULL. */
 static int find(struct cli *cli, enum lookup_purpose purpose, const char *word,
                 char id_out[CLI_IMAGE_ID], json_t **image_out)
 {
@@ -416,6 +417,11 @@ static int find(struct cli *cli, enum lookup_purpose purpose, const char *word,
         return CLI_REFUSED;
     }
     tell_if_foreign(cli, json_array_get(found, 0));
+    /* A change must expect the record that had the name, which a second read may no longer show.
+     * But only that read tells whether an image without data is being uploaded. */
+    if (purpose != LOOKUP_TO_READ && image_status_in(json_array_get(found, 0), IMAGE_COMPLETE)) {
+        *image_out = json_incref(json_array_get(found, 0));
+    }
     /* For an unknown id, the caller's next call says what is wrong. */
     (void)str_copy(id_out, CLI_IMAGE_ID, json_str_or(json_array_get(found, 0), "id", word));
     return CLI_OK;

@@ -116,22 +116,12 @@ static void warn_single(struct cli *cli, const char *id)
     }
 }
 
-static int select_operand(struct change *c)
-{
-    json_auto_t *image = NULL;
-    int rv = lookup_record(c->cli, LOOKUP_TO_CHANGE, c->cli->argv[0], &image);
-    if (rv == CLI_OK) {
-        image_change_add(c, image);
-    }
-    return rv;
-}
-
 static int select_image(struct change *c)
 {
     const json_t *wanted = json_object_get(c->arg, "replicas");
     int64_t number = json_integer_value(wanted);
     buf_auto_t loss = {0};
-    int rv = c->shown != NULL ? image_change_select(c, LOOKUP_TO_CHANGE) : select_operand(c);
+    int rv = image_change_select_first(c, LOOKUP_TO_CHANGE);
     json_auto_t *records = change_records(c);
     if (rv == CLI_OK && c->shown == NULL && change_has_person(c)) {
         rv = replica_loss_of_image(c->cli, json_object_iter_key(json_object_iter(records)),

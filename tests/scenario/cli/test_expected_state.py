@@ -97,7 +97,10 @@ def verbs_with_filters(site, results):
                            "image2", "--yes"], capture_output=True, text=True, timeout=120, check=False)
     results.check("a look that fails deletes nothing", done.returncode != 0 and host.serves(unread), str(done))
 
-    publish(host, "app")
+    former, _ = publish(host, "app")
+    done = interfered(host, "GET /v2/images?", lambda: publish(host, "app"), "set", "app", "--public")
+    results.equal("a name that has moved on opens no former version",
+                  (done.returncode, record(host, former)["visibility"]), (REFUSED, "shared"))
     done = interfered(host, "GET /v2/images?", lambda: host.must("image", "set", "app", "--tag", "other"),
                       "set", "app", "--property", "a=b", "--tag", "own")
     results.equal("but another job's change refuses nothing", done.returncode, 0)

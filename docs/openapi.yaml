@@ -3080,7 +3080,7 @@ paths:
       parameters:
       - name: owner
         in: query
-        description: For administrators, the id of another project whose uploads are listed. Hosts of 1.1.0 ignore it.
+        description: For administrators, the id of another project whose uploads are listed.
         schema: {type: string}
       - name: can_stage
         in: query
@@ -3577,7 +3577,7 @@ paths:
                 type: object
                 required: [rights, images]
                 properties:
-                  admin: {type: boolean, description: Whether the caller is an administrator. The rule context_is_admin can exclude a holder of the role. Hosts of 1.1.0 omit it.}
+                  admin: {type: boolean, description: Whether the caller is an administrator. The rule context_is_admin can exclude a holder of the role.}
                   project: {type: string, description: 'The id of the caller''s project, or empty if the login has none. Hosts of 2.0.0 omit it.'}
                   rights: {type: array, items: {type: string}}
                   images: {type: object, additionalProperties: {type: array, items: {type: string}}}

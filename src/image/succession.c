@@ -422,7 +422,8 @@ static int add_guards(struct meta_view *view, const json_t *listed, json_t *comm
     return rv;
 }
 
-int succession_of_undeleted(struct meta_view *view, const json_t *deleted, json_t *commands)
+int succession_of_undeleted(struct meta_view *view, const json_t *deleted, int64_t deleted_us,
+                            json_t *commands)
 {
     json_auto_t *listed = NULL, *hidden = NULL;
     if (json_str_or(deleted, "name", "")[0] == '\0' || json_obj(deleted, "mirror") != NULL) {
@@ -448,7 +449,7 @@ int succession_of_undeleted(struct meta_view *view, const json_t *deleted, json_
     if (!json_bool(deleted, "os_hidden", false)) {
         history_write(update, VERSION_STATE, VERSION_WITHDRAWN);
         if (history_time(deleted) == 0) {
-            history_write_time(update, json_int(json_obj(deleted, "deleted"), "at", 0));
+            history_write_time(update, deleted_us);
         }
     }
     append(commands, update);

@@ -19,7 +19,9 @@ struct succession {
 int succession_of_switch(struct meta_view *view, const struct succession *wish, json_t *commands,
                          struct err *err);
 /* Appends the commands that follow the undeletion of @deleted. If its name has a history and a
- * listed version, it comes back hidden, and with no reader that the listed version lacks. */
-int succession_of_undeleted(struct meta_view *view, const json_t *deleted, json_t *commands);
+ * listed version, it comes back hidden, and with no reader that the listed version lacks. The
+ * last command is then its image.update. */
+int succession_of_undeleted(struct meta_view *view, const json_t *deleted, int64_t deleted_us,
+                            json_t *commands);
 
 #endif

@@ -120,18 +120,23 @@ struct undeletion {
     struct caller caller;
     char id[UUID_TEXT + 1];
     unsigned attempts;
+    int64_t deleted_us;
+    json_t *shown; /* the answer, once the image is back */
     image_cb cb;
     void *arg;
 };
 
-static int plan_undeletion(const struct undeletion *u, json_t **command_out, struct err *err)
+static int plan_undeletion(struct undeletion *u, json_t **command_out, struct err *err)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *image = NULL, *commands = tsr_need(json_array());
     int rv = meta_view_open(u->ctx->meta, &view);
     if (rv != 0 || (rv = undelete_find(view, &u->caller, u->id, ACT_DELETE, &image, err)) != 0 ||
-        (rv = expected_check(u->ctx, view, &u->caller, image, err)) != 0 ||
-        (rv = succession_of_undeleted(view, image, commands)) != 0) {
+        (rv = expected_check(u->ctx, view, &u->caller, image, err)) != 0) {
+        return rv;
+    }
+    u->deleted_us = json_int(json_obj(image, "deleted"), "at", 0);
+    if ((rv = succession_of_undeleted(view, image, u->deleted_us, commands)) != 0) {
         return rv;
     }
     *command_out = command_for("image.undelete", image);
@@ -142,17 +147,48 @@ static int plan_undeletion(const struct undeletion *u, json_t **command_out, str
     return 0;
 }
 
+/* No command can require that a name has no listed version, so a switch may have listed one since
+ * the plan was made. The image then steps back. *@command_out stays NULL if it need not. */
+static int plan_second_look(const struct undeletion *u, json_t **command_out)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *image = NULL, *commands = tsr_need(json_array());
+    int rv = meta_view_open(u->ctx->meta, &view);
+    if (rv != 0 || (rv = meta_image_get(view, u->id, &image)) != 0) {
+        return rv == TSR_ENOENT ? 0 : rv;
+    }
+    if (json_bool(image, "os_hidden", false)) {
+        return 0;
+    }
+    rv = succession_of_undeleted(view, image, u->deleted_us, commands);
+    if (rv == 0 && json_array_size(commands) > 0) {
+        json_t *update = json_array_get(commands, json_array_size(commands) - 1);
+        (void)json_set_int(update, "version", json_int(image, "version", 0));
+        *command_out = tsr_need(json_pack("{s:s,s:O}", "op", "batch", "commands", commands));
+    }
+    return rv;
+}
+
 static void attempt(struct undeletion *u);
+
+static void finish(struct undeletion *u, int status, const struct err *err)
+{
+    change_answer(u->ctx, status, status == 0 ? json_incref(u->shown) : NULL, err, u->cb, u->arg);
+    json_decref(u->shown);
+    free(u);
+}
 
 static void attempted(void *arg, int status, json_t *result, const struct err *err)
 {
     struct undeletion *u = arg;
-    if (replace_was_raced(status) && u->attempts < IMAGE_ATTEMPTS) {
-        attempt(u);
+    if (status == 0) {
+        json_decref(u->shown);
+        u->shown = json_incref(result);
+    } else if (!replace_was_raced(status) || u->attempts >= IMAGE_ATTEMPTS) {
+        finish(u, status, err);
         return;
     }
-    u->cb(u->arg, status, result, err);
-    free(u);
+    attempt(u);
 }
 
 static void attempt(struct undeletion *u)
@@ -160,10 +196,9 @@ static void attempt(struct undeletion *u)
     struct err err = {0};
     uint8_t id[COMMAND_ID_SIZE];
     json_t *command = NULL;
-    int rv = plan_undeletion(u, &command, &err);
-    if (rv != 0) {
-        change_answer(u->ctx, rv, NULL, &err, u->cb, u->arg);
-        free(u);
+    int rv = u->shown == NULL ? plan_undeletion(u, &command, &err) : plan_second_look(u, &command);
+    if (rv != 0 || command == NULL) {
+        finish(u, rv, &err);
         return;
     }
     bool keyed = change_key(&u->caller, u->attempts++, command, id);

@@ -1,15 +1,17 @@
-"""Orders to warm caches, and backups, know which version of a name is listed."""
+"""Orders to warm caches, backups and undeletions know which version of a name is listed."""
+import concurrent.futures
 import json
 import os
 import pathlib
+import time
 
 from lib import machines
 
 
-def publish(host, *options):
+def publish(host, name="app"):
     build = pathlib.Path(host.dir, "build.raw")
     build.write_bytes(os.urandom(8192))
-    return host.must("image", "upload", build, "--name", "app", "--replace", *options).split()[-1]
+    return host.must("image", "upload", build, "--name", name, "--replace").split()[-1]
 
 
 def covered(host):
@@ -69,5 +71,22 @@ def backups(site, results):
                   "hidden" in said and good in said and bad in said, said)
 
 
+def undeletion_beside_a_publication(site, results):
+    """Both find no listed version. The name must end as if one of them had come first."""
+    hosts = site.cluster(3)
+    hosts[0].must("config", "set", "delete_delay", "1d")
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for number in range(10):
+            name = f"back-{number}"
+            old, new = publish(hosts[0], name), hosts[0].upload(seed=number)[0]
+            hosts[0].must("image", "delete", old)
+            switch = pool.submit(hosts[number % 3].call, "POST", f"/v1/images/{new}/replace?name={name}")
+            time.sleep(number / 1000)  # each round tries another moment
+            undeletion = hosts[(number + 1) % 3].call("POST", f"/v1/deleted-images/{old}/undelete")
+            statuses = [switch.result().status, undeletion.status]
+            listed = [image["id"] for image in hosts[0].call("GET", f"/v2/images?name={name}").json()["images"]]
+            results.equal("both succeed, and the new version is listed alone", (statuses, listed), ([200, 200], [new]))
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("version_engines", warming, backups))
+    raise SystemExit(machines.run("version_engines", warming, backups, undeletion_beside_a_publication))

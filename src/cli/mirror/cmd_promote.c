@@ -201,6 +201,20 @@ static void collect_all(void *arg, const json_t *mark)
     (void)json_array_append(arg, (json_t *)(uintptr_t)mark);
 }
 
+/* Whether the source has deleted this version of a name that still has a listed one among @all. A
+ * promotion would keep for good what a cleanup has removed. */
+static bool was_cleaned_up(const json_t *all, const json_t *mark)
+{
+    for (size_t n = 0; json_str(mark, "gone") != NULL && n < json_array_size(all); n++) {
+        const json_t *other = json_array_get(all, n);
+        if (json_str(other, "gone") == NULL && !json_bool(other, "os_hidden", true) &&
+            step_same_text(mark, other, "name") && step_same_text(mark, other, "owner")) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* An id means a row of `mirror list`, and a name all its versions, because a rollback needs them.
  * This finds all images first, so that a mistyped name promotes none. */
 static int read_named(struct cli *cli, json_t *marks)
@@ -221,7 +235,13 @@ static int read_named(struct cli *cli, json_t *marks)
         }
         for (size_t i = 0; i < json_array_size(found); i++) {
             const json_t *mark = json_array_get(found, i);
-            if (!has_mark(marks, json_str_or(mark, "id", ""))) {
+            const char *id = json_str_or(mark, "id", "");
+            if (versions_by_name(cli->argv[n], mark) && was_cleaned_up(all, mark)) {
+                (void)fprintf(stderr,
+                              "tessera: the version %s is left out, because the source has deleted "
+                              "it. To keep it, give its ID\n",
+                              id);
+            } else if (!has_mark(marks, id)) {
                 collect(marks, mark);
             }
         }

@@ -203,15 +203,20 @@ def rollbacks(s):
 
 
 def promotion_by_name(s):
-    versions = [s.release("promoted") for _ in range(3)]
+    cleaned_up, *versions = [s.release("promoted") for _ in range(4)]
     theirs = s.publish("theirs", owner=s.east.project("shop"), visibility="private")
     s.west.project("shop")
+    s.run()
+    s.east.must("DELETE", f"/v2/images/{cleaned_up}")
     s.run()
     done = remedy.tessera("mirror", "promote", "theirs", env=s.west.cluster.environment("host1"))
     s.results.check("an administrator's name promotes no tenant's private image", done.returncode == 3 and theirs in done.stderr, done.stderr)
     rows = [line for line in s.command("mirror", "list").stdout.splitlines() if " promoted " in line]
-    s.results.equal("`mirror list` marks the hidden versions", {row.split()[0] for row in rows if "hidden" in row}, set(versions[:2]))
+    s.results.equal("`mirror list` marks the hidden versions", {row.split()[0] for row in rows if "hidden" in row}, {cleaned_up, *versions[:2]})
     s.results.equal("a name promotes all its versions", set(s.west.cluster.tessera("host1", "mirror", "promote", "promoted")["promoted"]), set(versions))
+    done = s.command("mirror", "promote", "promoted")
+    s.results.check("it names one that the source has deleted, and leaves that to the mirror",
+                    cleaned_up in done.stderr and "Promoted 0" in done.stdout, done)
     s.west.must("POST", f"/v1/images/{versions[1]}/replace")
     s.results.equal("so that this site can roll back", s.west.image(versions[2]).get("os_glance_version_state"), "withdrawn")
 
@@ -231,6 +236,10 @@ def both_publish(results):
         served = {"app": s.release("app", west, visibility="shared"), "undone": s.release("undone", west)}
         backups.append(upload(west, "backup", b"made at west", visibility="public"))
         back = Mirror(second, first, second.host("host1")["api_url"])
+        code, result, _ = back.run("--adopt", "--dry-run")
+        foreseen = [image for image, word in codes(result, "notes").items() if word == "both_published"]
+        results.equal("a dry run names the version that would be hidden, and leaves it listed",
+                      (code, foreseen, list(s.found("app", east))), (0, [lost], [lost]))
         for words in (["--adopt"], ["--adopt", "--promote"]):
             code, result, _ = back.run(*words, "--yes")
             results.equal(f"{words} names the other version", (code, codes(result, "notes").get(lost)), (0, "both_published"))

@@ -43,10 +43,11 @@ static int is_rival(struct worker *w, const json_t *other, bool *out, struct err
 
 static void note_rival(struct mirror *mi, const json_t *winner, const json_t *rival)
 {
-    json_t *why = json_sprintf("both sites have published this name, so this version is hidden, "
-                               "and the source's %s is listed. To list it after the way back, run "
+    const char *is = mi->m.dry_run ? "would be" : "is";
+    json_t *why = json_sprintf("both sites have published this name, so this version %s hidden, "
+                               "and the source's %s %s listed. To list it after the way back, run "
                                "`tessera image set %s --replace`",
-                               id_of(winner), id_of(rival));
+                               is, id_of(winner), is, id_of(rival));
     json_t *note = json_pack("{s:s,s:s,s:s,s:o}", "id", id_of(rival), "name",
                              json_str_or(rival, "name", ""), "code", "both_published", "why", why);
     (void)json_array_append_new(mi->rivals, tsr_need(note));
@@ -82,9 +83,39 @@ static int settle(struct worker *w, const char *id, struct err *err)
     return versions_is_in_place(original, local) ? hide_rivals(w, local, err) : 0;
 }
 
+/* A dry run has merged nothing. So it names only the rivals that no merge can hide or rename, which
+ * are those that the source has never had. */
+static int foresee(struct worker *w, const char *id, struct err *err)
+{
+    json_auto_t *local = NULL, *winner = NULL, *others = NULL;
+    int rv = migration_read(&w->target, id, &local, err);
+    if (rv != 0 || (rv = migration_read_original(w, id, &winner, err)) != 0) {
+        return rv;
+    }
+    if (!metadata_has_data(winner) || json_bool(winner, "os_hidden", false) ||
+        json_bool(local, "os_hidden", false)) {
+        return 0;
+    }
+    json_auto_t *copy = tsr_need(json_deep_copy(winner));
+    (void)json_set_str(copy, "owner",
+                       metadata_project(w->projects, json_str_or(winner, "owner", "")));
+    rv = versions_list_here(w, copy, false, &others, err);
+    for (size_t i = 0; i < json_array_size(others) && rv == 0; i++) {
+        const json_t *other = json_array_get(others, i);
+        json_auto_t *original = NULL;
+        bool rival = false;
+        rv = may_be_rival(winner, other) ? is_rival(w, other, &rival, err) : 0;
+        if (rival && (rv = migration_read_original(w, id_of(other), &original, err)) == 0 &&
+            original == NULL) {
+            note_rival(mirror_of(w), winner, other);
+        }
+    }
+    return rv;
+}
+
 void mirror_settle_rivals(struct mirror *mi)
 {
-    if (mi->way_back != WAY_BACK_FIRST_SITE || mi->m.dry_run) {
+    if (mi->way_back != WAY_BACK_FIRST_SITE) {
         return;
     }
     struct worker w = migration_worker(&mi->m);
@@ -96,7 +127,8 @@ void mirror_settle_rivals(struct mirror *mi)
         enum scope scope = mi->outcomes[n].scope;
         struct err err = {0};
         bool taken = scope == SCOPE_PROMOTED || scope == SCOPE_MADE_AWAY;
-        if (taken && i->why == NULL && i->name[0] != '\0' && settle(&w, i->id, &err) != 0) {
+        if (taken && i->why == NULL && i->name[0] != '\0' &&
+            (mi->m.dry_run ? foresee(&w, i->id, &err) : settle(&w, i->id, &err)) != 0) {
             i->why = tsr_need(strdup(err.msg));
             migration_stop_without_sites(&w);
         }

@@ -93,6 +93,13 @@ static bool has_other_owner(struct cli *cli, const json_t *version, const void *
     return !json_equal(json_object_get(fields, "owner"), json_object_get(version, "owner"));
 }
 
+static bool is_left_behind(struct cli *cli, const json_t *version, const void *arg)
+{
+    (void)cli;
+    (void)arg;
+    return versions_state(version) != VERSIONS_LISTED;
+}
+
 static int set_field(struct cli *cli, const json_t *version, const json_t *fields, const char *key)
 {
     char path[128];
@@ -142,6 +149,11 @@ static int edit_other_versions(struct cli *cli, const json_t *image, const json_
     }
     if (rv == CLI_OK && changes(image, fields, "owner")) {
         rv = audience_change_others(cli, image, by_name, &owned);
+    }
+    /* Closing the new name will not reach them. */
+    struct audience_change left = {.state = "under the former name", .holds = is_left_behind};
+    if (rv == CLI_OK && by_name && changes(image, fields, "name")) {
+        rv = audience_change_others(cli, image, true, &left);
     }
     return rv;
 }

@@ -112,6 +112,13 @@ static int remove_member(struct cli *cli, const json_t *version, const void *pro
     return audience_call(cli, version, "DELETE", path, NULL);
 }
 
+static bool is_open_to_all(struct cli *cli, const json_t *version, const void *arg)
+{
+    (void)cli;
+    (void)arg;
+    return audience_is_everybody(version);
+}
+
 /* The API would say that the project is no member, although that is only suspended. */
 static int refuse_unshared(const json_t *image)
 {
@@ -158,8 +165,12 @@ static int unshare_from(struct change *c, json_t *image)
     if (!is_member && others.ended == 0) { /* the host says that it is no member */
         rv = change_call(c, "DELETE", text, NULL, NULL);
     }
+    struct audience_change open = {.state = "open to every project", .holds = is_open_to_all};
+    if (rv != CLI_OK || (rv = audience_change_others(cli, image, by_name, &open)) != CLI_OK) {
+        return rv;
+    }
     (void)snprintf(text, sizeof(text), "is no longer shared with project %s", project);
-    return rv == CLI_OK ? images_report(cli, id, text) : rv;
+    return images_report(cli, id, text);
 }
 
 int cmd_image_unshare(struct cli *cli)

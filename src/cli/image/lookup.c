@@ -126,7 +126,8 @@ static int find_by_part(struct cli *cli, const char *word, json_t *found)
 /* --- who asks ------------------------------------------------------------------------------- */
 
 /* A fixed token shows neither its project nor its roles, so the service is asked, once. If that
- * fails, the token must not get the reach of the local socket. Glance lacks the call. */
+ * fails, the token must not get the reach of the local socket. Neither must an administrator's at a
+ * host of 2.0.0, which does not name the project. Glance lacks the call. */
 static const json_t *token_rights(const struct cli *cli)
 {
     static json_t *rights;
@@ -138,6 +139,9 @@ static const json_t *token_rights(const struct cli *cli)
         rights = status == 200 && json_is_object(answer)
                      ? json_incref(answer)
                      : tsr_need(json_pack("{s:s*}", "project", lacks_call ? NULL : ""));
+        if (json_bool(rights, "admin", false) && json_str(rights, "project") == NULL) {
+            (void)json_set_str(rights, "project", "");
+        }
     }
     return rights;
 }
@@ -151,10 +155,12 @@ const char *lookup_project(const struct cli *cli)
                                    : json_str(token_rights(cli), "project");
 }
 
-static bool is_admin(const struct cli *cli)
+/* @otherwise is the answer for a fixed token about which the service says nothing. */
+static bool is_admin(const struct cli *cli, bool otherwise)
 {
     bool has_fixed_token = cli->conn.socket == NULL && cli->conn.login == NULL;
-    return has_fixed_token ? json_bool(token_rights(cli), "admin", false) : directory_is_admin(cli);
+    return has_fixed_token ? json_bool(token_rights(cli), "admin", otherwise)
+                           : directory_is_admin(cli);
 }
 
 /* --- what a name means ---------------------------------------------------------------------- */
@@ -210,7 +216,7 @@ bool lookup_reaches(struct cli *cli, enum lookup_purpose purpose, const json_t *
     if (own == NULL || (owner != NULL && strcmp(owner, own) == 0)) {
         return true;
     }
-    if (!is_admin(cli)) {
+    if (!is_admin(cli, true)) {
         return reach == REACH_USED;
     }
     return owner == NULL || has_visibility(image, "public") ||
@@ -272,7 +278,7 @@ static void choose(struct cli *cli, enum lookup_purpose purpose, const struct na
     for (size_t i = 0; i < json_array_size(n->unlisted); i++) {
         json_t *image = json_array_get(n->unlisted, i);
         /* Only an administrator can make an image without an owner. */
-        bool trusted = json_str(image, "owner") == NULL || is_admin(cli);
+        bool trusted = json_str(image, "owner") == NULL || is_admin(cli, false);
         if (!trusted || !lookup_reaches(cli, purpose, image)) {
             (void)json_array_append(n->passed_over, image);
         } else if (!has_hidden || has_owner_of(hidden, image)) {

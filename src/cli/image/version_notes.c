@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "cli/image/audience.h"
 #include "cli/image/images.h"
 #include "cli/image/versions.h"
 #include "cli/terminal/table.h"
@@ -151,6 +152,16 @@ void version_notes_undeleted(struct cli *cli, const json_t *image)
                       "tessera: its name has a listed version, so it has come back hidden and %s. "
                       "To list it, run `tessera image set %s --replace`\n",
                       json_str_or(now, "visibility", ""), id);
+    }
+    /* The name may have been closed while this version was deleted. */
+    bool is_listed = image_version_published(now) != 0 && versions_state(now) == VERSIONS_LISTED;
+    json_auto_t *members = is_listed ? audience_members(cli, now) : NULL;
+    if (is_listed && (audience_is_everybody(now) || json_object_size(members) > 0)) {
+        (void)fprintf(stderr,
+                      "tessera: note that no other version was listed, so this one is %s again, "
+                      "and %s can read it\n",
+                      json_str_or(now, "visibility", ""),
+                      audience_is_everybody(now) ? "every project" : "its former members");
     }
 }
 

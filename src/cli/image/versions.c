@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/image/faults.h"
 #include "cli/image/images.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -78,7 +79,7 @@ static int64_t time_of(const json_t *image)
 struct ranked {
     json_t *image;
     enum version_state state;
-    bool is_repeat;
+    bool is_skipped;
     int64_t time;
     size_t place;
 };
@@ -89,8 +90,8 @@ static int compare_ranked(const void *first, const void *second)
     if (a->state != b->state) {
         return a->state < b->state ? -1 : 1;
     }
-    if (a->is_repeat != b->is_repeat) {
-        return a->is_repeat ? 1 : -1;
+    if (a->is_skipped != b->is_skipped) {
+        return a->is_skipped ? 1 : -1;
     }
     if (a->time != b->time) {
         return a->time > b->time ? -1 : 1;
@@ -98,17 +99,17 @@ static int compare_ranked(const void *first, const void *second)
     return (a->place > b->place) - (a->place < b->place);
 }
 
-/* A new array. Within a state, those come last whose ids are keys of @repeats, which may be NULL.
+/* A new array. Within a state, those come last whose ids are keys of @skipped, which may be NULL.
  * Equal ones keep their order. */
-static json_t *in_order(const json_t *images, const json_t *repeats)
+static json_t *in_order(const json_t *images, const json_t *skipped)
 {
     size_t count = json_array_size(images);
     struct ranked *all = tsr_need(calloc(count + 1, sizeof(*all)));
     json_t *out = tsr_need(json_array());
     for (size_t n = 0; n < count; n++) {
         json_t *image = json_array_get(images, n);
-        bool is_repeat = json_bool(repeats, json_str_or(image, "id", ""), false);
-        all[n] = (struct ranked){image, versions_state(image), is_repeat, time_of(image), n};
+        bool is_skipped = json_bool(skipped, json_str_or(image, "id", ""), false);
+        all[n] = (struct ranked){image, versions_state(image), is_skipped, time_of(image), n};
     }
     qsort(all, count, sizeof(*all), compare_ranked);
     for (size_t n = 0; n < count; n++) {
@@ -189,14 +190,19 @@ static json_t *key_of(const json_t *image)
     return tsr_need(json_sprintf("%zu %s%s", strlen(owner), owner, json_str_or(image, "name", "")));
 }
 
-/* A job that is run again publishes its build again, and a rollback skips such twins. This adds the
- * ids of the earlier versions among @images that a later or the listed version repeats. */
-static int find_repeats(struct cli *cli, const json_t *images, json_t *repeats)
+/* Adds the ids of the earlier versions among @images that a rollback will always skip: those whose
+ * data is lost, and those that a later or the listed version repeats. A job that is run again makes
+ * such twins. */
+static int find_skipped(struct cli *cli, const json_t *images, json_t *skipped)
 {
     json_auto_t *ranked = in_order(images, NULL), *by_name = tsr_need(json_object());
     for (size_t n = 0; n < json_array_size(ranked); n++) {
         json_t *image = json_array_get(ranked, n);
         if (versions_state(image) != VERSIONS_EARLIER || !image_status_in(image, IMAGE_ACTIVE)) {
+            continue;
+        }
+        if (faults_is_lost(cli, image)) {
+            (void)json_set_bool(skipped, json_str_or(image, "id", ""), true);
             continue;
         }
         json_auto_t *key = key_of(image);
@@ -207,7 +213,7 @@ static int find_repeats(struct cli *cli, const json_t *images, json_t *repeats)
         }
         for (size_t k = 0; k < json_array_size(later); k++) {
             if (versions_are_equal(image, json_array_get(later, k), false)) {
-                (void)json_set_bool(repeats, json_str_or(image, "id", ""), true);
+                (void)json_set_bool(skipped, json_str_or(image, "id", ""), true);
             }
         }
         (void)json_array_append(later, image);
@@ -218,12 +224,12 @@ static int find_repeats(struct cli *cli, const json_t *images, json_t *repeats)
 
 int versions_spare(struct cli *cli, json_t *images, int64_t keep)
 {
-    json_auto_t *repeats = tsr_need(json_object());
-    int rv = find_repeats(cli, images, repeats);
+    json_auto_t *skipped = tsr_need(json_object());
+    int rv = find_skipped(cli, images, skipped);
     if (rv != CLI_OK) {
         return rv;
     }
-    json_auto_t *ranked = in_order(images, repeats), *surplus = tsr_need(json_object());
+    json_auto_t *ranked = in_order(images, skipped), *surplus = tsr_need(json_object());
     json_auto_t *counts = tsr_need(json_object()), *best = tsr_need(json_object());
     for (size_t n = 0; n < json_array_size(ranked); n++) {
         json_t *image = json_array_get(ranked, n);

@@ -22,7 +22,7 @@ VERBS = [
     Verb("image show NAME", reads=True), Verb("image servers NAME", reads=True),
     Verb("image download NAME --file OUT", reads=True), Verb("image export NAME OUT", reads=True),
     Verb("image locate NAME", reads=True), Verb("image verify NAME", reads=True),
-    Verb("cache list --image NAME", reads=True),
+    Verb("cache list --image NAME", reads=True), Verb("event list --image NAME", reads=True),
     Verb("image versions NAME", reads=True, all_versions=True), Verb("image links NAME", reads=True, all_versions=True),
     Verb("image accept NAME", reads=True), Verb("image reject NAME", reads=True),
     Verb("image copy NAME --name OUT"), Verb("image link NAME"), Verb("cache warm NAME --all"),

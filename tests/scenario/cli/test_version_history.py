@@ -62,6 +62,15 @@ def unsharing(site, results):
     results.equal("and opens only the listed one", readable(site, [first, second, third, later]), [later])
 
 
+def unsharing_beside_an_open_version(site, results):
+    """Another client has narrowed only the listed version."""
+    old, new = publish(site, "once-public", 2, visibility="public")
+    site.client.patch(new, [{"op": "replace", "path": "/visibility", "value": "shared"}])
+    share(site, new)
+    says(results, "unsharing names the version that the project still reads",
+         site.root.run("tessera image unshare once-public other"), f"{old} stays open to every project")
+
+
 def visibilities(site, results):
     old, new = publish(site, "open", 2, visibility="public")
     says(results, "an id names the open version", site.root.run(f"tessera image set {new} --private"), f"{old} stays")
@@ -133,6 +142,10 @@ def administrators_filters(site, results):
         results.equal("--name takes the administrator's image, and none of a tenant",
                       [site.client.show(image).status for image in (own, *theirs)], [404, 200, 200, 200])
     site.admin.refused("tessera image copy base --name ours --public", 3, theirs[0])
+    login = {key: value for key, value in site.cluster.rc("admin").items() if not key.startswith("OS_PROJECT")}
+    without_project = Shell(site.cluster, results, {**login, "OS_SYSTEM_SCOPE": "all"})
+    for line in ("delete base", "copy base --name ours", "link base"):
+        without_project.refused(f"tessera image {line}", 3, theirs[0])
     site.root(f"tessera image set {theirs[0]} --shared; tessera image share {theirs[0]} admin")
     site.admin(f"tessera image accept {theirs[0]}; tessera image copy base --name ours")
     site.admin("tessera image delete --name base --owner web --all --yes")
@@ -232,6 +245,46 @@ def returning_versions(site, results):
     results.equal("a copy has no history", [key for key in copy if key.startswith("os_glance_version")], [])
 
 
+def undeleting_into_a_closed_name(site, results):
+    site.root("tessera config set delete_delay 1d")
+    publish(site, "reopened", 2, visibility="public")
+    site.root("tessera image delete reopened; tessera image set reopened --private")
+    says(results, "the undeletion says who can read it again", site.root.run("tessera image undelete reopened"),
+         "public again, and every project")
+
+
+def renaming(site, results):
+    old, _ = publish(site, "former", 2)
+    says(results, "a rename names the versions that it leaves", site.web.run("tessera image set former --name latter"),
+         f"{old} stays under the former name")
+
+
+def unknown_tokens(site, results):
+    """A fixed token may be an administrator's, if the host does not say whose it is."""
+    theirs = site.add("theirs", visibility="private")
+
+    class Proxy(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            reply = site.client.call("GET", self.path, token=site.admin.token)
+            status, data = self.server.rights if self.path == "/v1/rights" else (reply.status, reply.data)
+            self.send_response(status)
+            self.send_header("Content-Length", str(len(data)))
+            self.end_headers()
+            self.wfile.write(data)
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        shell = site.with_token(site.admin)
+        shell.environment["OS_ENDPOINT"] = f"http://127.0.0.1:{proxy.server_port}"
+        for host, proxy.rights in (("fails", (500, b"{}")), ("answers as 2.0.0 does", (200, b'{"admin": true}'))):
+            says(results, f"a name selects no tenant's image if the host {host}",
+                 shell.run("tessera image link theirs"), theirs, "its ID", code=3)
+        proxy.shutdown()
+
+
 def second_matches(site, results):
     site.build()
     site.add("source")
@@ -262,6 +315,8 @@ def lost_data(site, results):
     site.root.run(f"tessera image verify {lost}")
     lib.wait_for(lambda: b"data_lost" in site.client.call("GET", f"/v1/image-faults?image={lost}").data, 120)
     site.web.refused(f"tessera image set {lost} --replace", 3, "is lost")
+    doomed = json.loads(site.web("tessera image delete --hidden --name lost --keep 1 --dry-run --json"))
+    results.equal("--keep spares the version that a rollback needs", [image["id"] for image in doomed], [lost])
     says(results, "a rollback skips it", site.web.run("tessera image rollback lost"), f"{lost} is skipped")
     results.equal("and lists the one before", site.named("lost"), [first])
 
@@ -311,7 +366,8 @@ def body(vendor, cluster, results):
     site.url = f"http://127.0.0.1:{vendor.server_port}"
     vendor.RequestHandlerClass = functools.partial(Vendor, directory=site.root.home)
     with site.client:
-        for story in (unsharing, visibilities, no_listed_version, links, closing_beside_a_switch, new_owner,
+        for story in (unsharing, unsharing_beside_an_open_version, visibilities, no_listed_version, links,
+                      closing_beside_a_switch, new_owner, undeleting_into_a_closed_name, renaming, unknown_tokens,
                       administrators_filters, rollbacks, hidden_by_hand, rollback_beside_a_publication,
                       repeated_promotion, cleaning_up, cleaning_up_after_repeated_jobs, returning_versions,
                       second_matches, flawed_data, machines, slow_upload, lost_data):

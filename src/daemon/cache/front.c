@@ -8,6 +8,7 @@
 
 #include "daemon/cache/role.h"
 #include "daemon/cache/upload.h"
+#include "tessera/api/error_body.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -19,6 +20,7 @@ enum { CONNECTIONS_MAX = 1024 };
 void role_reply_json(struct http_req *req, int status, json_t *body)
 {
     size_t size = 0;
+    error_body_repeat_message(req, body);
     char_auto_t *text = tsr_need(json_text(body, &size));
     http_reply(req, status, "application/json", text, size);
     json_decref(body);

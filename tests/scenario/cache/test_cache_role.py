@@ -86,6 +86,9 @@ def offline(cluster, results, cache, public):
                       (reply.json().get("checksum"), "X-Tessera-Stale" in reply.headers, "licence" in reply.json()), (BODY.md5, True, False))
         results.equal("and the schema and the data", (demo.call("GET", "/v2/schemas/image").status, demo.download(public)[1]), (200, BODY.sha256))
         results.equal("all else gets 503", [demo.show(private).status, demo.download(private)[0], admin.create("new").status], [503] * 3)
+        refusal = demo.call("GET", f"/v2/images/{private}", None, {"Accept": "application/json"}).json()
+        results.equal("glanceclient 4.14 finds the reason", refusal.get("message"), refusal["error"]["message"])
+        results.equal("and other clients get only `error`", list(demo.show(private).json()), ["error"])
         results.check("the status says why", lib.wait_until(lambda: cache.codes() == ["cache_hosts_unknown"], 30))
         cache.configure(cache_wait_ms="1min")
         with concurrent.futures.ThreadPoolExecutor() as pool:

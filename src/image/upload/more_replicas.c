@@ -282,6 +282,7 @@ void more_replicas_begin(struct pipeline *p, void (*on_more)(struct pipeline *p)
 {
     struct others others;
     p->more = (struct more_replicas){.on_more = on_more, .moved_ms = loop_now_ms(p->ctx->loop)};
+    room_wait_end(&p->room_wait);
     p->room_wait = (struct room_wait){0}; /* a shortage while writing does not count any more */
     timer_init(&p->more.timer, p->ctx->loop, tick);
     if (p->in_place) {

@@ -1,6 +1,7 @@
 /* What hosts do about uploads in pieces by themselves: pieces that are lost, entries that nobody
  * can go on with, checks without a place, and room that others give up. */
 #include "json_text.h"
+#include "one_upload.h"
 #include "site.h"
 #include "tessera/model/reason.h"
 #include "tessera/meta/usage.h"
@@ -461,6 +462,69 @@ static void uploads_that_hold_no_room_do_not_give_way(void **state)
     }
 }
 
+static void limit_disks(bool full)
+{
+    for (unsigned id = 1; id <= HOSTS; id++) {
+        struct fs *disk = s.w.c.envs[id].fs;
+        sim_fs_limit(disk, full ? (int64_t)sim_fs_used(disk) + 1 : 0);
+    }
+}
+
+static bool has_failed(const struct upload_ids *u)
+{
+    json_auto_t *now = show(1, u);
+    return strcmp(json_str(now, "state"), "failed") == 0;
+}
+
+/* Returns whether the later upload has given way. */
+static bool upload_through_shortage(uint64_t shortage_ms)
+{
+    static const uint8_t data[100] = {'d'};
+    struct upload_ids holder = {0};
+    struct one_upload first = {.failed = false};
+    struct image_upload *upload = NULL;
+    char id[40];
+    world_create(&s.w, raw_body, id);
+    const struct image_upload_options o = {.caller = &s.w.owner,
+                                           .id = id,
+                                           .content_length = sizeof(data),
+                                           .size_header = -1,
+                                           .on_ready = one_ready,
+                                           .on_drain = one_drained,
+                                           .on_fail = one_failed,
+                                           .arg = &first};
+    image_upload_start(&s.ctx[1], &o, &upload);
+    check_ok(world_wait(&s.w, &first.ready));
+    virtual_sleep(&s.w.c.v, 10000); /* this world's log has a clock that is some seconds ahead */
+    start(&holder, PIECE);
+    check_ok(put_bytes(1, &holder, 0, 2, PIECE, NULL));
+    sim_peers_delay_host(s.w.c.peers, HOSTS, 1400);
+    limit_disks(true);
+    (void)image_upload_write(upload, data, sizeof(data));
+    image_upload_finish(upload, answer_cb, &first.finished);
+    virtual_sleep(&s.w.c.v, shortage_ms);
+    check(!first.finished.done);
+    limit_disks(false);
+    check_ok(world_wait(&s.w, &first.finished));
+    bool gave_way = has_failed(&holder);
+    virtual_sleep(&s.w.c.v, 10000);
+    check(has_failed(&holder) == gave_way);
+    sim_peers_delay_host(s.w.c.peers, HOSTS, 0);
+    virtual_sleep(&s.w.c.v, 10000); /* the slow host's last replies arrive */
+    return gave_way;
+}
+
+/* The shortage ends before, during or after the search, which a slow host prolongs. */
+static void an_upload_that_has_found_room_makes_no_other_give_way(void **state)
+{
+    for (uint64_t shortage_ms = 4000; shortage_ms < 12000; shortage_ms += 500) {
+        (void)upload_through_shortage(shortage_ms);
+        check_ok(site_close(state));
+        check_ok(site_open(state));
+    }
+    check(upload_through_shortage(12000));
+}
+
 static bool host_has_pieces(unsigned id)
 {
     uint8_t upload[SESSION_ID_SIZE] = {0};
@@ -672,6 +736,7 @@ TEST_MAIN(CASE(pieces_that_no_host_has_any_more_are_asked_for_again),
           CASE(sealed_uploads_wait_for_a_place), CASE(the_largest_cluster_takes_pieces),
           CASE(the_first_upload_waits_for_the_room_of_the_last),
           CASE(uploads_that_hold_no_room_do_not_give_way),
+          CASE(an_upload_that_has_found_room_makes_no_other_give_way),
           CASE(pieces_are_copied_when_a_host_returns_or_is_drained),
           CASE(a_copy_that_ends_after_its_seal_is_no_orphan),
           CASE(a_host_that_stops_copies_its_last_copies_first),

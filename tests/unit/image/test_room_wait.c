@@ -85,7 +85,7 @@ static bool has_yielded(struct world *w, const char *id)
     return yielded;
 }
 
-static void uploads_in_pieces_that_began_later_give_up(void **state)
+static void later_uploads_without_pieces_get_a_moment_and_stay(void **state)
 {
     static const char before[] = "00000000-0000-4000-8000-000000000001";
     static const char after[] = "00000000-0000-4000-8000-000000000002";
@@ -99,10 +99,9 @@ static void uploads_in_pieces_that_began_later_give_up(void **state)
     begin_in_pieces(&w, before, "0");
     upload_begin(&w, "aa", id);
     begin_in_pieces(&w, after, "9000000000000000");
-    check(room_wait_more(&r, &w.ctx, id));
-    virtual_sleep(&w.c.v, 1000);
-    check(has_yielded(&w, after));
-    check_int(waits(&w, &r, id, 60), 9); /* its data goes meanwhile */
+    check_int(waits(&w, &r, id, 60), 7); /* a first piece may be under way */
+    room_wait_end(&r);
+    check(!has_yielded(&w, after));
     check(!has_yielded(&w, before));
     world_close(&w);
 }
@@ -219,7 +218,7 @@ static void of_many_uploads_several_give_up_at_once(void **state)
 }
 
 TEST_MAIN(cmocka_unit_test(those_that_began_last_give_up_first),
-          cmocka_unit_test(uploads_in_pieces_that_began_later_give_up),
+          cmocka_unit_test(later_uploads_without_pieces_get_a_moment_and_stay),
           cmocka_unit_test(uploads_in_pieces_wait_for_sessions_that_began_later),
           cmocka_unit_test(asking_who_would_give_way_takes_no_room),
           cmocka_unit_test(an_upload_that_is_alone_does_not_wait),

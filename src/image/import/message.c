@@ -37,6 +37,16 @@ static bool begins(const struct buf *head, const char *start)
     return head->size >= strlen(start) && memcmp(head->data, start, strlen(start)) == 0;
 }
 
+/* JSON or XML, perhaps behind a byte order mark and blanks. */
+static bool is_structured(const struct buf *head)
+{
+    size_t at = begins(head, "\xef\xbb\xbf") ? 3 : 0;
+    while (at < head->size && strchr(" \t\r\n", head->data[at]) != NULL) {
+        at++;
+    }
+    return at < head->size && strchr("{[<", head->data[at]) != NULL;
+}
+
 const char *import_message_name(const struct buf *head, uint64_t size)
 {
     const uint8_t *data = (const uint8_t *)head->data;
@@ -50,7 +60,6 @@ const char *import_message_name(const struct buf *head, uint64_t size)
     if (type.kind != DATA_UNREMARKABLE) { /* a PDF or an archive may consist of letters, too */
         return begins(head, "<") || begins(head, "version ") ? type.name : NULL;
     }
-    bool structured = begins(head, "{") || begins(head, "[") || begins(head, "<");
     bool pattern = memcmp(data, data + 1, head->size - 1) == 0;
-    return size <= PROSE_MAX || (structured && !pattern) ? DATA_TYPE_TEXT.name : NULL;
+    return size <= PROSE_MAX || (is_structured(head) && !pattern) ? DATA_TYPE_TEXT.name : NULL;
 }

@@ -17,6 +17,7 @@ TEXTS = {
     "marked": '\ufeff{"error": 1}'.encode(),
     "utf-16": '{"error": "expired"}'.encode("utf-16"),
     "long-list": json.dumps([{"name": f"image-{n}"} for n in range(70000)]).encode(),
+    "indented-list": b"\xef\xbb\xbf\r\n " + json.dumps([{"name": f"image-{n}"} for n in range(70000)]).encode(),
 }
 OTHERS = {
     "pdf": b"%PDF-1.4\n1 0 obj\n<< >>\nendobj\n",

@@ -3,9 +3,12 @@
 #ifndef TESSERA_SYS_TIME_ZONE_H
 #define TESSERA_SYS_TIME_ZONE_H
 
-/* Makes the C library use plain UTC, also where OpenSSL calls it. Programs that this one starts
- * keep the user's zone. Call it before the first thread starts. A later call of tzset, mktime or
- * localtime would undo it. */
+/* Makes the C library use plain UTC, also where other libraries call it. TZ stays changed, because
+ * each call of mktime reads it again. Call this once, before the first thread starts. */
 void time_zone_use_utc(void);
+
+/* The environment with the user's own zone, for a program that the user has named. The caller frees
+ * the array, but not its texts. */
+char **time_zone_users_environment(void);
 
 #endif

@@ -16,6 +16,7 @@
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
+#include "tessera/sys/time_zone.h"
 
 /* Unlike process_run, this leaves the program its environment and its terminal. It inherits the
  * @lock, so backups wait for it even if this process is killed. Returns 0 or errno. */
@@ -37,7 +38,9 @@ static int start(const struct cli *cli, char *const *argv, int lock, pid_t *pid_
     if (cli->json) {
         tsr_assert(posix_spawn_file_actions_adddup2(&files, STDERR_FILENO, STDOUT_FILENO) == 0);
     }
-    int error = posix_spawnp(pid_out, argv[0], &files, &attributes, argv, environ);
+    char **environment = time_zone_users_environment();
+    int error = posix_spawnp(pid_out, argv[0], &files, &attributes, argv, environment);
+    free((void *)environment);
     (void)posix_spawn_file_actions_destroy(&files);
     (void)posix_spawnattr_destroy(&attributes);
     return error;

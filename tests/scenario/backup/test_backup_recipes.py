@@ -127,6 +127,9 @@ def offsite(site, results):
     results.check("it has no argument of the program", "SECRET" not in json.dumps(operator.host.status()))
     done = operator.types("WORD=kept tessera backup offsite /srv/backups --every 1h --json -- sh -c 'echo $WORD $*' sh --every -o --help")
     results.equal("the program gets its words and variables", done.stderr, "kept --every -o --help\n")
+    zones = [operator.types(f"{given} tessera backup offsite /srv/backups --quiet -- sh -c 'echo ${{TZ-none}}'").stdout
+             for given in ("TZ=Asia/Tokyo", "env -u TZ")]
+    results.equal("and the user's time zone", zones, ["Asia/Tokyo\n", "none\n"])
     results.equal("its output is not in the JSON", json.loads(done.stdout), {})
     results.equal("a good copy hides no other's failure", sum(warning["code"] == "RUN_FAILED" for warning in operator.host.status()["warnings"]), 4)
     operator.succeeds("tessera backup offsite /srv/backups -- sh -c '! flock --nonblock /srv/backups/lock true'")

@@ -19,6 +19,7 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/client/interrupt.h"
+#include "tessera/sys/mounts.h"
 
 /* --- create --------------------------------------------------------------------------------- */
 
@@ -194,7 +195,7 @@ static bool refuse_vanished(const struct creation *c, const char *target, const 
     bool vanished = !user_file_is_standard(target) && access(target, F_OK) != 0 &&
                     errno == ENOENT &&
                     (c->in_folder ? dir_report_had_backup(c->cli, subject)
-                                  : dir_report_was_directory(c->cli, subject));
+                                  : dir_report_has_fact(c->cli, subject, "directory"));
     if (vanished) {
         (void)fprintf(stderr,
                       "tessera: the directory %s had backups, but is missing now. Perhaps its disk "
@@ -202,6 +203,36 @@ static bool refuse_vanished(const struct creation *c, const char *target, const 
                       target);
     }
     return vanished;
+}
+
+static bool is_mount_point(const char *path)
+{
+    struct mount found;
+    char_auto_t *real = realpath(path, NULL);
+    return real != NULL && mounts_find(real, &found) == 0 && strcmp(found.path, real) == 0;
+}
+
+static int stop_at_backup(void *arg, const char *name, bool is_dir)
+{
+    (void)arg;
+    return !is_dir && backup_folder_is_backup(name);
+}
+
+/* A mount point is still there without its disk. Other directories may be emptied after each run.
+ */
+static bool refuse_unmounted(const struct creation *c, const char *target,
+                             const struct run_report *run)
+{
+    bool unmounted = run->every_ms > 0 && is_directory(target) && !is_mount_point(target) &&
+                     fs_list(fs_real(), target, stop_at_backup, NULL) == 0 &&
+                     dir_report_has_fact(c->cli, run->subject, "mount_point");
+    if (unmounted) {
+        (void)fprintf(stderr,
+                      "tessera: the disk that had the backups at %s is not mounted. To begin anew "
+                      "without that disk, run this command once without --every\n",
+                      target);
+    }
+    return unmounted;
 }
 
 /* Such a backup is reported only if it has a schedule, so that it hides no failed one with data. */
@@ -228,8 +259,9 @@ static int create_without_data(struct creation *c, const char *target, struct ru
         return rv;
     }
     bool vanished = refuse_vanished(c, target, run->subject);
+    bool unmounted = refuse_unmounted(c, target, run);
     run_report_begin(&c->cli->conn, run);
-    rv = vanished ? CLI_FAILED : write_and_prune(c, target);
+    rv = vanished || unmounted ? CLI_FAILED : write_and_prune(c, target);
     if (rv == CLI_OK && !c->file.to.direct) {
         run_report_count(run,
                          (struct unprotected){.reason = "no_data",
@@ -240,9 +272,13 @@ static int create_without_data(struct creation *c, const char *target, struct ru
     }
     if (run->every_ms > 0) {
         const char *cause = vanished ? "the directory is missing; perhaps its disk is not mounted"
+                            : unmounted    ? "its disk is not mounted"
                             : rv != CLI_OK ? "the command's output has the cause"
                                            : NULL;
         json_t *facts = c->in_folder || vanished ? json_pack("{s:i}", "directory", 1) : NULL;
+        if (facts != NULL && (unmounted || is_mount_point(target))) {
+            (void)json_set_int(facts, "mount_point", 1);
+        }
         run_report_end(&c->cli->conn, run, c->file.stale ? "the backup may be stale" : cause,
                        facts);
     }

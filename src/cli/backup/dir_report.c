@@ -51,10 +51,10 @@ bool dir_report_had_backup(const struct cli *cli, const char *dir)
     return json_str(find_run(status, "backup", dir), "good_at") != NULL;
 }
 
-bool dir_report_was_directory(const struct cli *cli, const char *path)
+bool dir_report_has_fact(const struct cli *cli, const char *path, const char *fact)
 {
     json_auto_t *status = read_status(cli);
-    return json_int(json_obj(find_run(status, "backup", path), "facts"), "directory", 0) != 0;
+    return json_int(json_obj(find_run(status, "backup", path), "facts"), fact, 0) != 0;
 }
 
 /* A run by hand may check any copy, so it concerns only a cluster that knows the directory. */

@@ -16,8 +16,8 @@ struct dir_report {
 
 /* Whether the status knows a good backup into @dir, which is as run_report_path returns it. */
 bool dir_report_had_backup(const struct cli *cli, const char *dir);
-/* Whether a scheduled backup without image data has found a directory at @path, and not a file. */
-bool dir_report_was_directory(const struct cli *cli, const char *path);
+/* Whether the last scheduled backup into @path has reported @fact as true. */
+bool dir_report_has_fact(const struct cli *cli, const char *path, const char *fact);
 /* @name tells runs of one kind and directory apart, and may be NULL. */
 void dir_report_begin(struct dir_report *r, const char *dir, const char *name);
 /* As run_report_end, but it borrows @facts. */

@@ -5,10 +5,12 @@ import pathlib
 import shutil
 import subprocess
 import time
+import zipfile
 from datetime import datetime
 
 import lib
-from lib import machines, remedy
+from lib import machines, privileges, remedy
+from lib.builds import Vendor
 
 
 def answered(site, answer, *words):
@@ -60,6 +62,30 @@ def vanished_backups(one, results):
         file.unlink()
 
 
+def unmounted_backups(site, results):
+    """The directory is the mount point itself, so it is still there without its disk."""
+    privileges.require("mounts")
+    [one] = site.cluster(1)
+    folder = one.dir / "mounted"
+    folder.mkdir()
+    by_hand = ("backup", "create", str(folder))
+    nightly = (*by_hand, "--every", "24h")
+    subprocess.run(["unshare", "--mount", "sh", "-ec", 'mount -t tmpfs none "$0"; "$@"; rm "$0"/*; "$@"', folder,
+                    os.path.join(lib.BIN, "tessera"), "--socket", one.socket, *nightly],
+                   capture_output=True, check=True)
+    for night in (1, 2):
+        code, said = one.command(*nightly)
+        results.check(f"run {night} without the disk fails, and writes nothing",
+                      code == 1 and "without --every" in said and not list(folder.iterdir()), said)
+    results.check("the status tells of it",
+                  any("not mounted" in text for text in one.warnings().values()), one.warnings())
+    one.must(*by_hand)
+    results.equal("it begins anew as the message says", one.command(*nightly)[0], 0)
+    for file in folder.iterdir():
+        file.unlink()
+    results.equal("a plain directory may be emptied after each run", one.command(*nightly)[0], 0)
+
+
 def continued_verification(one, results):
     first, second, *_ = sorted((one.upload(seed)[0] for seed in range(4)), reverse=True)
     one.must("image", "set", second, "--hidden")
@@ -79,8 +105,12 @@ def one_host(site, results):
 
 def leap_seconds(site, results):
     results.check("the system has the zone", pathlib.Path("/usr/share/zoneinfo/right/UTC").exists())
-    one = site.machine().start(TZ="right/UTC")
+    vendor = Vendor()
+    one = site.machine(**vendor.settings).start(TZ="right/UTC")
     one.must("cluster", "init")
+    with zipfile.ZipFile(one.dir / "disk.zip", "w") as archive:  # libarchive calls mktime, which reads TZ again
+        archive.writestr("disk.img", bytes(lib.Body(1, 100_000)))
+    one.must("image", "upload", vendor.publish("disk.zip", (one.dir / "disk.zip").read_bytes()), "--unpack")
     before = int(time.time())
     image = one.call("GET", f"/v2/images/{one.upload(1)[0]}").json()
     made = datetime.strptime(image["created_at"], "%Y-%m-%dT%H:%M:%S%z").timestamp()
@@ -133,4 +163,5 @@ def lost_host(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("safe_defaults", one_host, leap_seconds, fewer_replicas, lost_host))
+    raise SystemExit(machines.run("safe_defaults", one_host, unmounted_backups, leap_seconds, fewer_replicas,
+                                  lost_host))

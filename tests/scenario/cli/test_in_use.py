@@ -138,7 +138,8 @@ def unknown(results, admin, nova):
 
 def scripts(results, admin, nova):
     nova.asked.clear()
-    for words, advice in ((id_of(admin, "running"), "`tessera image servers"), ("--name running", "The filter --unused")):
+    by_filter = f"--name running --owner {admin.fields('running', 'owner')[0]}"
+    for words, advice in ((id_of(admin, "running"), "`tessera image servers"), (by_filter, "The filter --unused")):
         said = admin.run(f"tessera image delete {words} --dry-run").stderr
         results.check(f"a script's dry run of `{words}` says what would ask Nova", f"not asked which images are in use. {advice}" in said, said)
     nova.fault = lambda path: "east" in path and nova.closed.wait()

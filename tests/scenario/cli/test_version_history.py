@@ -9,7 +9,7 @@ import tarfile
 import threading
 
 import lib
-from lib import lost_chunks
+from lib import lost_chunks, remedy
 from lib.named_site import NamedSite
 from lib.request_gate import RequestGate
 from lib.tenant_shell import Shell, Vendor
@@ -245,6 +245,43 @@ def returning_versions(site, results):
     results.equal("a copy has no history", [key for key in copy if key.startswith("os_glance_version")], [])
 
 
+def advice(site, results):
+    """Each command that a message about versions names does what the message says."""
+    def said(line):
+        return site.root.run(f"tessera image {line}").stderr
+
+    def lists(what, image):
+        results.equal(f"the advice lists {what}", site.named("advised"), [image])
+
+    cluster = site.cluster
+    site.root("tessera config set delete_delay 1d")
+    first, second, third = publish(site, "advised", 3)
+    said("rollback advised")
+    remedy.follow(cluster, results, "To withdraw the listed version too", said("rollback advised"), "host1")
+    lists("the version before the restored one", first)
+    fourth = site.publish("advised")
+    remedy.follow(cluster, results, "a rollback takes the ID of the bad version", said(f"rollback {first}"), "host1")
+    lists("the earlier version", first)
+    site.root(f"tessera image export {second} advised-export; tessera image set {fourth} --replace")
+    site.root(f"tessera image delete {second} {fourth}; tessera image set {first} --replace")
+    remedy.follow(cluster, results, "so it has come back hidden", said(f"undelete {fourth}"), "host1")
+    lists("the undeleted version", fourth)
+    done = site.root.run("tessera image import advised-export --new-id")
+    remedy.follow(cluster, results, "so it was imported hidden", done.stderr, "host1")
+    lists("the imported version", done.stdout.strip())
+    remedy.follow(cluster, results, "is listed under this name too", said(f"set {third} --unhidden"), "host1")
+    lists("only the second match", third)
+    said(f"set {first} --unhidden")
+    remedy.follow(cluster, results, "several images are listed under this name", said(f"rollback {third}"), "host1",
+                  only="tessera image set", ID=first)
+    lists("the chosen one of two matches", first)
+    only = site.publish("alone")
+    site.root(f"tessera image set {only} --hidden")
+    remedy.follow(cluster, results, "the history has no earlier version that", said(f"rollback {only}"), "host1",
+                  only="tessera image set", ID=only)
+    results.equal("the advice lists a version that no rollback finds", site.named("alone"), [only])
+
+
 def undeleting_into_a_closed_name(site, results):
     site.root("tessera config set delete_delay 1d")
     publish(site, "reopened", 2, visibility="public")
@@ -370,7 +407,7 @@ def body(vendor, cluster, results):
                       closing_beside_a_switch, new_owner, undeleting_into_a_closed_name, renaming, unknown_tokens,
                       administrators_filters, rollbacks, hidden_by_hand, rollback_beside_a_publication,
                       repeated_promotion, cleaning_up, cleaning_up_after_repeated_jobs, returning_versions,
-                      second_matches, flawed_data, machines, slow_upload, lost_data):
+                      advice, second_matches, flawed_data, machines, slow_upload, lost_data):
             results.note(story.__name__)
             story(site, results)
 

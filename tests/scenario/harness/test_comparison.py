@@ -18,7 +18,7 @@ NO_CONNECTION = Harm("failed upload", 10, 10, "no connection")
 LOSS = Harm("loss", 40, 50, "404")
 VOID = VoidRun("it broke")
 # A made-up entry for the list of intended differences.
-FIRST_MOVE = Intended("the address moves off a slow link", ("2.0.0",), lambda cell, harms: [MOVE] if cell == SLOW_LINK and MOVE in harms else [])
+FIRST_MOVE = Intended("the address moves off a slow link", ("2.1.0",), lambda cell, harms: [MOVE] if cell == SLOW_LINK and MOVE in harms else [])
 
 
 class Runs:
@@ -71,8 +71,8 @@ def what_is_intended(results):
     results.equal("and the verdict names its entry", verdict.intended, {FIRST_MOVE.title})
     results.check("a second harm of its kind fails", fails([MOVE, MOVE._replace(began=50, ended=50)], cell=SLOW_LINK))
     results.check("so does another kind beside it", fails([MOVE, CUT], cell=SLOW_LINK))
-    results.check("what a release has brought is not intended against that release", fails([MOVE], cell=SLOW_LINK, reference="2.0.0"))
-    results.check("nor in a candidate before it", fails([MOVE], cell=SLOW_LINK, candidate="1.2.0"))
+    results.check("what a release has brought is not intended against that release", fails([MOVE], cell=SLOW_LINK, reference="2.1.0"))
+    results.check("nor in a candidate before it", fails([MOVE], cell=SLOW_LINK, candidate="2.0.1"))
 
 
 def what_is_never_intended(results):

@@ -249,6 +249,9 @@ def both_publish(results):
         s.run("--adopt", "--yes")
         s.run()
         results.equal("the second site follows again", {name: list(s.found(name)) for name in served}, {name: [image] for name, image in served.items()})
+        advice = next(note["why"] for note in result["notes"] if note["id"] == lost)
+        remedy.follow(first, results, "both sites have published this name", advice, "host1")
+        results.equal("the advice lists the other version", list(s.found("app", east)), [lost])
 
 
 def failover(s):

@@ -39,6 +39,7 @@ struct pieces_host {
     struct check_slot slots[IMAGE_CHECKS_MAX];
     atomic_ullong moving_until_ms; /* a check has read data shortly before this time */
     struct piece_delay delays[CLUSTER_HOSTS_MAX]; /* by host id, modulo their number */
+    struct pieces_supervisor *_Atomic to_wake;    /* NULL: there is none, or it is being woken */
 };
 
 /* --- calls of clients ----------------------------------------------------------------------- */

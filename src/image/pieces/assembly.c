@@ -15,6 +15,9 @@
  * Until the seal it changes nothing but the hosts' disks: the session begins before the first byte
  * if the upload is sealed already, and otherwise after the last one.
  *
+ * Its host is the first choice for the upload's pieces, and wakes it as soon as it has kept the one
+ * that is needed next. The pauses between lists only matter for a piece that went to other hosts.
+ *
  * Until the seal it lists only a window of pieces around the next one, so that a late piece costs
  * no more than an early one. The list after the seal has all, and shows whether any was replaced.
  *
@@ -78,6 +81,7 @@ struct assembly {
     uint64_t active_ms;  /* when it was made, or began to read its last piece */
     uint64_t missing_ms; /* since when pieces are missing; 0: none are */
     uint64_t backoff_ms;
+    bool awaits_piece;             /* the timer's pause may end as soon as the next one is here */
     struct chunk_piece unreadable; /* the last piece that could not be read */
     unsigned read_failures;        /* how often in a row */
     struct room_wait room;
@@ -102,6 +106,7 @@ static void end_pass(struct assembly *a, enum session_outcome outcome)
 {
     struct pass *p = &a->pass;
     timer_stop(&a->timer);
+    a->awaits_piece = false;
     pieces_list_cancel(&p->listing);
     replica_reader_close(p->reader);
     if (p->pipeline != NULL) {
@@ -416,6 +421,7 @@ static void on_polled(void *arg, int status, struct piece_set *set)
     } else if (has_piece(&a->pass.set, next)) {
         read_piece(a);
     } else if (status != 0 || may_come) {
+        a->awaits_piece = status == 0;
         timer_start(&a->timer, backoff_next(&a->pass.poll_ms, POLL_FIRST_MS, POLL_MS));
     } else if (!is_sealed(a)) {
         /* The next pass reads everything again. So it begins when there is more than twice as much,
@@ -576,16 +582,19 @@ static void on_listed_ahead(void *arg, int status, struct piece_set *set)
         begin_pass(a, set);
         return;
     }
-    if (status == 0 && loop_now_ms(a->ctx->loop) - a->active_ms < IDLE_MS) {
-        a->backoff_ms = 0; /* the client has probably begun to send */
+    bool client_sends = status == 0 && loop_now_ms(a->ctx->loop) - a->active_ms < IDLE_MS;
+    if (client_sends) {
+        a->backoff_ms = 0;
     }
     retry(a);
+    a->awaits_piece = client_sends && a->ready < a->min_pieces;
 }
 
 /* The pause of WAITING or POLLING is over. */
 static void on_timer(struct timer *timer)
 {
     struct assembly *a = container_of(timer, struct assembly, timer);
+    a->awaits_piece = false;
     if (a->state == POLLING && !is_sealed(a)) {
         uint32_t first = a->pass.next > WINDOW_BEHIND ? a->pass.next - WINDOW_BEHIND : 0;
         a->pass.listing = pieces_list_range(a->ctx, &a->upload, first, WINDOW, on_polled, a);
@@ -644,6 +653,20 @@ void assembly_update(struct assembly *a, const struct pieces_upload *u)
         pieces_release(&a->upload);
         a->upload = pieces_retain(u);
     }
+}
+
+void assembly_wake(struct assembly *a)
+{
+    struct chunks *chunks = a->ctx->replica->chunks;
+    struct chunk_piece *kept = NULL;
+    size_t count = 0;
+    uint32_t next = a->state == POLLING ? a->pass.next : a->ready;
+    if (a->awaits_piece &&
+        chunk_pieces_range(chunks, a->upload.key, next, next + 1, &kept, &count) == 0 &&
+        count > 0) {
+        timer_start(&a->timer, 0);
+    }
+    free(kept);
 }
 
 void assembly_stop(struct assembly *a)

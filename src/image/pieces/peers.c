@@ -322,6 +322,7 @@ static void on_kept_here(struct chunk_piece_keep *req, int status)
     struct piece_fanout *f = req->arg;
     if (status == 0) {
         f->set.hosts[f->set.host_count++] = f->ctx->self;
+        pieces_supervisor_wake(f->ctx->pieces);
     }
     fanout_release(f);
 }
@@ -351,6 +352,7 @@ struct piece_fanout *pieces_keep(struct image_ctx *ctx, const struct pieces_uplo
 struct keep {
     struct chunk_piece_keep chunk;
     struct chunk_piece piece;
+    struct pieces_host *host;
 };
 
 static void reply(struct peer_request *req, int code)
@@ -360,8 +362,12 @@ static void reply(struct peer_request *req, int code)
 
 static void on_kept_for_peer(struct chunk_piece_keep *req, int status)
 {
+    struct keep *k = container_of(req, struct keep, chunk);
+    if (status == 0) {
+        pieces_supervisor_wake(k->host);
+    }
     reply(req->arg, status);
-    free(container_of(req, struct keep, chunk));
+    free(k);
 }
 
 static void serve_keep(void *arg, struct peer_request *req)
@@ -377,6 +383,7 @@ static void serve_keep(void *arg, struct peer_request *req)
         reply(req, TSR_ENOMEM);
         return;
     }
+    k->host = host;
     k->chunk = (struct chunk_piece_keep){
         .loop = req->loop, .cb = on_kept_for_peer, .arg = req, .piece = &k->piece};
     memcpy(k->chunk.upload, head, SESSION_ID_SIZE);

@@ -35,7 +35,7 @@ enum {
 
 static void maybe_closed(struct pieces_supervisor *s)
 {
-    if (s->close_cb != NULL && !s->dropping) {
+    if (s->close_cb != NULL && !s->dropping && !s->waking) {
         s->close_cb(s->close_arg);
     }
 }
@@ -385,6 +385,35 @@ static void on_change(struct meta_watch *watch, unsigned kinds)
     }
 }
 
+/* Whoever takes the supervisor out of `to_wake` may post its task. It is put back before the
+ * assemblies look, so a piece that finds it missing is seen by that look. */
+void pieces_supervisor_wake(struct pieces_host *host)
+{
+    struct pieces_supervisor *s = atomic_exchange(&host->to_wake, NULL);
+    if (s != NULL) {
+        loop_post(s->ctx->loop, &s->wake);
+    }
+}
+
+static void on_woken(struct task *task)
+{
+    struct pieces_supervisor *s = container_of(task, struct pieces_supervisor, wake);
+    const void *id;
+    void *value;
+    if (s->waking) {
+        s->waking = false;
+        maybe_closed(s);
+        return;
+    }
+    atomic_store(&s->ctx->pieces->to_wake, s);
+    for (size_t at = 0, size; map_next(&s->uploads, &at, &id, &size, &value);) {
+        struct tracked_upload *t = value;
+        if (t->assembly != NULL) {
+            assembly_wake(t->assembly);
+        }
+    }
+}
+
 int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out)
 {
     struct pieces_supervisor *s = calloc(1, sizeof(*s));
@@ -406,6 +435,8 @@ int pieces_supervisor_new(struct image_ctx *ctx, struct pieces_supervisor **out)
     timer_start(&s->timer, ROUND_MS);
     s->watch = (struct meta_watch){.loop = ctx->loop, .cb = on_change, .arg = s};
     meta_watch_add(ctx->meta, &s->watch);
+    s->wake.run = on_woken;
+    atomic_store(&ctx->pieces->to_wake, s);
     *out = s;
     return 0;
 }
@@ -418,6 +449,7 @@ void pieces_supervisor_leave(struct pieces_supervisor *s, uint64_t timeout_ms,
 
 void pieces_supervisor_close(struct pieces_supervisor *s, void (*cb)(void *arg), void *arg)
 {
+    s->waking = atomic_exchange(&s->ctx->pieces->to_wake, NULL) == NULL;
     timer_stop(&s->timer);
     meta_watch_remove(s->ctx->meta, &s->watch);
     piece_copier_free(s->copier);

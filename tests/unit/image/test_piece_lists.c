@@ -62,6 +62,33 @@ static void late_pieces_cost_as_much_as_early_ones(void **state)
     check_data(&u, 1);
 }
 
+/* Wherever a piece arrives between two lists, the assembly reads it long before the next one. */
+static void a_piece_wakes_the_assembly(void **state)
+{
+    (void)state;
+    enum { COUNT = 12, SOON_MS = 100 };
+    struct upload_ids u = {0};
+    start(&u, COUNT * PIECE);
+    for (uint32_t number = 0; number < COUNT; number++) {
+        virtual_sleep(&s.w.c.v, 1000 + 25 * number);
+        (void)put_range(&u, number, number + 1, SOON_MS);
+        check_int(atomic_load(&s.hosts[checking()].slots[0].bytes), (number + 1) * PIECE);
+    }
+}
+
+static void a_supervisor_that_is_being_woken_closes_afterwards(void **state)
+{
+    (void)state;
+    bool closed = false;
+    pieces_supervisor_wake(&s.hosts[1]);
+    pieces_supervisor_close(s.supervisors[1], set_true, &closed);
+    check(!closed);
+    virtual_until(&s.w.c.v, &closed);
+    pieces_supervisor_free(s.supervisors[1]);
+    check(atomic_load(&s.hosts[1].to_wake) == NULL);
+    check_ok(pieces_supervisor_new(&s.ctx[1], &s.supervisors[1]));
+}
+
 static void take_set(void *out, int status, struct piece_set *set)
 {
     check_ok(status);
@@ -122,4 +149,6 @@ static void short_lists_agree_with_the_whole_one(void **state)
 }
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, site_close)
-TEST_MAIN(CASE(late_pieces_cost_as_much_as_early_ones), CASE(short_lists_agree_with_the_whole_one))
+TEST_MAIN(CASE(late_pieces_cost_as_much_as_early_ones), CASE(short_lists_agree_with_the_whole_one),
+          CASE(a_piece_wakes_the_assembly),
+          CASE(a_supervisor_that_is_being_woken_closes_afterwards))

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "image/attempts.h"
 #include "image/expected_change.h"
 #include "image/fields.h"
 #include "tessera/base/need.h"
@@ -41,14 +42,14 @@ struct expected_change {
     struct caller caller;
     enum image_action action;
     json_t *command;
-    enum change_result result;
-    unsigned attempts;
+    struct attempts attempts;
     image_cb cb;
     void *arg;
 };
 
 static void release(struct expected_change *e)
 {
+    attempts_end(&e->attempts);
     json_decref(e->caller.expected);
     json_decref(e->command);
     free(e);
@@ -56,7 +57,7 @@ static void release(struct expected_change *e)
 
 static int plan(const struct expected_change *e, json_t **batch_out, struct err *err)
 {
-    const char *id = json_str_or(e->command, "id", "");
+    const char *id = e->attempts.image_id;
     meta_view_auto_t *view = NULL;
     json_auto_t *record = NULL;
     int rv = meta_view_open(e->ctx->meta, &view);
@@ -70,23 +71,17 @@ static int plan(const struct expected_change *e, json_t **batch_out, struct err 
     return 0;
 }
 
-static void attempt(struct expected_change *e);
-
 static void attempted(void *arg, int status, json_t *result, const struct err *err)
 {
     struct expected_change *e = arg;
-    if (status == TSR_EVERSION && e->attempts < IMAGE_ATTEMPTS) {
-        attempt(e);
-        return;
-    }
     e->cb(e->arg, status, result, err);
     release(e);
 }
 
-static void attempt(struct expected_change *e)
+static void attempt(void *arg)
 {
+    struct expected_change *e = arg;
     struct err err = {0};
-    uint8_t id[COMMAND_ID_SIZE];
     json_t *batch = NULL;
     int rv = plan(e, &batch, &err);
     if (rv != 0) {
@@ -94,8 +89,7 @@ static void attempt(struct expected_change *e)
         release(e);
         return;
     }
-    bool keyed = change_key(&e->caller, e->attempts++, batch, id);
-    change_submit(e->ctx, batch, keyed ? id : NULL, e->result, attempted, e);
+    attempts_submit(&e->attempts, batch);
 }
 
 void expected_submit(struct image_ctx *ctx, const struct caller *caller, enum image_action action,
@@ -106,7 +100,15 @@ void expected_submit(struct image_ctx *ctx, const struct caller *caller, enum im
         return;
     }
     struct expected_change *e = tsr_need(malloc(sizeof(*e)));
-    *e = (struct expected_change){ctx, *caller, action, command, result, 0, cb, arg};
+    *e = (struct expected_change){
+        .ctx = ctx, .caller = *caller, .action = action, .command = command, .cb = cb, .arg = arg};
+    e->attempts = (struct attempts){.ctx = ctx,
+                                    .caller = &e->caller,
+                                    .image_id = json_str_or(command, "id", ""),
+                                    .result = result,
+                                    .plan = attempt,
+                                    .cb = attempted,
+                                    .arg = e};
     json_incref(e->caller.expected);
     attempt(e);
 }

@@ -2,17 +2,17 @@
  *
  * A patch is evaluated on the record as this host knows it and sent with that record's version;
  * when somebody else was first, apply refuses (TSR_EVERSION) and it is evaluated again on the new
- * one. */
+ * one (attempts.h). */
 #include <stdlib.h>
 #include <string.h>
 
+#include "image/attempts.h"
 #include "image/change.h"
 #include "image/expected_change.h"
 #include "image/fields.h"
 #include "image/location.h"
 #include "image/patch.h"
 #include "image/render.h"
-#include "image/webhook/notice.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
 #include "tessera/image/disk_formats.h"
@@ -25,8 +25,6 @@
 #include "tessera/base/str.h"
 #include "tessera/meta/soft_delete.h"
 
-enum { PATCH_TRIES = IMAGE_ATTEMPTS };
-
 /* --- patch ---------------------------------------------------------------------------------- */
 
 struct patch_run {
@@ -36,8 +34,7 @@ struct patch_run {
     json_t *operations;
     char request_id[80];
     bool v2_0;
-    unsigned tries;
-    struct meta_submit submit;
+    struct attempts attempts;
     image_cb cb;
     void *arg;
 };
@@ -47,8 +44,6 @@ static void patch_free(struct patch_run *p)
     json_decref(p->operations);
     free(p);
 }
-
-static void patch_try(struct patch_run *p, bool within_call);
 
 /* Answers: from within the first call it must come later. Takes @result. */
 static void patch_answer(struct patch_run *p, bool within_call, int status, json_t *result,
@@ -66,19 +61,9 @@ static void patch_answer(struct patch_run *p, bool within_call, int status, json
     json_decref(result);
 }
 
-static void patch_submit_cb(struct meta_submit *req, int status, json_t *result,
-                            const struct err *err)
+static void patch_decided(void *arg, int status, json_t *result, const struct err *err)
 {
-    struct patch_run *p = req->arg;
-    if (status == TSR_EVERSION && p->tries < PATCH_TRIES) {
-        patch_try(p, false);
-        return;
-    }
-    json_t *shown = status == 0 ? image_render(json_obj(notice_result(result), "image")) : NULL;
-    if (status == 0 && shown == NULL) {
-        status = TSR_ENOMEM;
-    }
-    patch_answer(p, false, status, shown, err);
+    patch_answer(arg, false, status, json_incref(result), err);
 }
 
 int image_fetched(struct image_ctx *ctx, const struct caller *caller, const char *id,
@@ -145,8 +130,10 @@ static void patch_try(struct patch_run *p, bool within_call)
     struct err err = {0};
     json_auto_t *record = NULL, *source = NULL;
     json_t *command = NULL, *shown = NULL;
-    p->tries++;
     int rv = evaluate(p, &record, &command, &source, &err);
+    if (source != NULL || command == NULL) {
+        attempts_end(&p->attempts); /* no other change may wait for a download */
+    }
     if (source != NULL) {
         location_fetch(p->ctx, &p->caller, p->id, source, p->request_id, patch_fetched_cb, p);
         return;
@@ -159,10 +146,12 @@ static void patch_try(struct patch_run *p, bool within_call)
         patch_answer(p, within_call, rv, shown, &err);
         return;
     }
-    p->submit = (struct meta_submit){
-        .loop = p->ctx->loop, .command = command, .cb = patch_submit_cb, .arg = p};
-    (void)change_key(&p->caller, p->tries - 1, command, p->submit.id); /* zero: a random one */
-    meta_submit(p->ctx->meta, &p->submit);
+    attempts_submit(&p->attempts, command);
+}
+
+static void patch_again(void *arg)
+{
+    patch_try(arg, false);
 }
 
 void image_patch(struct image_ctx *ctx, const struct caller *caller, const char *id,
@@ -180,6 +169,13 @@ void image_patch(struct image_ctx *ctx, const struct caller *caller, const char 
     if (!str_copy(p->id, sizeof(p->id), id)) {
         p->id[0] = '\0'; /* longer than any id: not found */
     }
+    p->attempts = (struct attempts){.ctx = ctx,
+                                    .caller = &p->caller,
+                                    .image_id = p->id,
+                                    .result = RESULT_IMAGE,
+                                    .plan = patch_again,
+                                    .cb = patch_decided,
+                                    .arg = p};
     patch_try(p, true);
 }
 

@@ -10,6 +10,7 @@
 #include "tessera/meta.h"
 #include "tessera/meta/backup.h"
 #include "tessera/base/list.h"
+#include "tessera/base/map.h"
 
 struct digest;
 
@@ -38,6 +39,10 @@ struct meta {
      * task on the control loop for each change, could call a watch after it was removed. */
     pthread_mutex_t watch_lock;
     struct list watches; /* of struct watch_slot */
+    /* The changes that wait for their turn, on any loop (turn.c). The lock is never held during I/O
+     * or a callback. */
+    pthread_mutex_t lines_lock;
+    struct map lines; /* id of an image -> struct meta_line */
     struct event_buffer events;
     _Atomic(json_t *) pending; /* pending.c; it is replaced and referenced under watch_lock */
     void (*on_barrier)(void *arg, int status); /* control loop */

@@ -263,6 +263,8 @@ int meta_open(struct kv *kv, struct meta **out, struct err *err)
     list_init(&m->watches);
     event_buffer_init(&m->events);
     tsr_assert(pthread_mutex_init(&m->watch_lock, NULL) == 0);
+    map_init(&m->lines);
+    tsr_assert(pthread_mutex_init(&m->lines_lock, NULL) == 0);
     *out = m;
     return 0;
 }
@@ -274,6 +276,8 @@ void meta_close(struct meta *m)
     }
     tsr_assert(list_empty(&m->watches)); /* their owners are closed first */
     pthread_mutex_destroy(&m->watch_lock);
+    map_free(&m->lines);
+    pthread_mutex_destroy(&m->lines_lock);
     event_buffer_free(&m->events);
     json_decref(atomic_load(&m->pending));
     digest_free(m->digest);

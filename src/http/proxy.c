@@ -249,6 +249,10 @@ static void on_silent(void *arg, uint64_t ms)
 static void begin_reply(struct pass *p)
 {
     const struct http_head *head = &p->head;
+    const char *image = http_head_get(head, HTTP_PROXY_IMAGE_HEADER);
+    if (image != NULL) {
+        http_note_image(p->req, image);
+    }
     for (size_t i = 0; i < head->field_count; i++) {
         const char *name = head->text + head->fields[i].name;
         if (!is_own_header(name)) {

@@ -20,6 +20,10 @@ struct http_proxy_failure {
     bool last;          /* the proxy gives up, and the callback must answer */
 };
 
+/* A reply names the image whose bytes it has, and the proxy puts that into its own line of the log.
+ */
+#define HTTP_PROXY_IMAGE_HEADER "X-Tessera-Image"
+
 struct http_proxy_options {
     struct loop *loop;
     /* Writes the address of a server, counted from 0, and returns how many there are. @n may be

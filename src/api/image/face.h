@@ -20,6 +20,8 @@ void image_empty_cb(void *arg, int status, json_t *result, const struct err *err
 void api_image_download(struct api_req *r);
 /* The same for a record, after the right to download it was checked. */
 void api_image_send(struct api_req *r, const json_t *record);
+/* Names the image in the request's line of the access log, and in that of a cache on the way. */
+void api_image_note_given(struct api_req *r, const json_t *record);
 /* 200 with the result. */
 void image_json_cb(void *arg, int status, json_t *result, const struct err *err);
 /* The same for an image, of which the caller gets what it may see. */

@@ -19,6 +19,7 @@
 #include "tessera/base/id.h"
 #include "tessera/base/str.h"
 #include "tessera/http/date.h"
+#include "tessera/http/proxy.h"
 #include "tessera/image/import.h"
 #include "tessera/sys/transfers.h"
 
@@ -428,12 +429,18 @@ static bool continues(const char *range)
     return at != NULL && at[1 + strspn(at + 1, " \t")] != '-';
 }
 
+void api_image_note_given(struct api_req *r, const json_t *record)
+{
+    http_note_image(r->http, json_str_or(record, "id", ""));
+    http_set_header(r->http, HTTP_PROXY_IMAGE_HEADER, json_str_or(record, "id", ""));
+}
+
 void api_image_send(struct api_req *r, const json_t *record)
 {
     char text[80];
     const char *range = range_of(r, text, sizeof(text));
     struct image_download *d = NULL;
-    http_note_image(r->http, json_str_or(record, "id", ""));
+    api_image_note_given(r, record);
     if (!prefer_ok(r)) {
         api_errorf(r, TSR_EINVAL, "A store named by prefer does not exist.");
         return;

@@ -287,7 +287,7 @@ static void compressed_get(struct api_req *r)
     } else if (info.length > RANGE_MAX) {
         api_errorf(r, TSR_EINVAL, "The header Range must name at most %d bytes.", RANGE_MAX);
     } else {
-        http_note_image(r->http, json_str_or(record, "id", ""));
+        api_image_note_given(r, record);
         packing_start(r, asked, range, &info);
     }
 }

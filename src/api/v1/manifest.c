@@ -187,7 +187,7 @@ static void get_manifest(struct api_req *r)
         api_empty(r, 204);
     } else {
         /* A mirror or a backup that has the chunks already needs nothing else. */
-        http_note_image(r->http, r->args[0]);
+        api_image_note_given(r, record);
         search_begin(r, record);
     }
 }

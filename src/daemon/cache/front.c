@@ -96,8 +96,8 @@ static bool take_download(void *role, struct http_req *req)
     return !r->reporter.removed && cache_download(r->cache, req);
 }
 
-/* Only a host knows the image of a link. Its line has the same request id, but the cache's address.
- */
+/* The path tells the image where the cache or a host of 2.0.0 answers. Otherwise the proxy takes it
+ * from the reply. */
 static void note_kind(struct http_req *req)
 {
     const char *path = http_path(req), *last = strrchr(path, '/');

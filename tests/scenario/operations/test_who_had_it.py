@@ -118,6 +118,11 @@ def through_a_cache(cluster, admin, results):
             'user_name="admin"', "request=req-boot ", "method=GRANT", 'cache="cache1"')), str(lines))
         admin.call("POST", "/v1/cache-orders", {"image": warmed, "all": True})
         results.check("it logs a grant for warming", lib.wait_until(lambda: lines_of(host_log(cluster), warmed), 60))
+        for pattern in ("/v1/links/{}/{}", "/v1/downloads/{}/{}", "/v1/backup/images/{}/data", "/v2/images/{}/fil%65"):
+            linked = upload(admin, DATA)
+            reply = nova.call("GET", path_for(admin, pattern, linked))
+            results.equal(f"a cache logs the image of {pattern}",
+                          (reply.data == DATA, len(logged(cache.log, nova, linked))), (True, 1))
 
 
 def mirrored(cluster, admin, results):

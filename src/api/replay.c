@@ -32,7 +32,12 @@ static bool is_replace(const struct api_req *r)
     return strcmp(r->route->pattern, "/v1/images/{}/replace") == 0;
 }
 
-/* That route has parameters in place of a body. A name alone is hashed as hosts of 2.0.0 do it,
+static bool is_undeletion(const struct api_req *r)
+{
+    return strcmp(r->route->pattern, "/v1/deleted-images/{}/undelete") == 0;
+}
+
+/* A switch has parameters in place of a body. A name alone is hashed as hosts of 2.0.0 do it,
  * because a repeated request may reach one of them. */
 static void hash_replacement(struct api_req *r, uint8_t hash[DIGEST_MAX])
 {
@@ -117,10 +122,9 @@ static bool is_metadef(const struct api_req *r)
 static bool others_first(const struct api_req *r, int code)
 {
     bool identity = (r->route->flags & API_IDENTITY) != 0;
-    bool undeletes = strcmp(r->route->pattern, "/v1/deleted-images/{}/undelete") == 0;
     return code == TSR_EVERSION || (is_metadef(r) && code == TSR_EEXIST) ||
            ((is_metadef(r) || identity) && code == TSR_ENOENT) ||
-           ((is_replace(r) || undeletes) && replace_was_raced(code));
+           ((is_replace(r) || is_undeletion(r)) && replace_was_raced(code));
 }
 
 /* Whether the caller could have made such a change at all. Outcomes of the first release do not
@@ -227,8 +231,8 @@ static void answer_again(struct api_req *r, int code, const json_t *result)
     const json_t *answer = image_result_answer(result);
     const char *what = r->segments.count >= 4 ? r->segments.segment[3] : "";
     bool removal = http_method(r->http) == HTTP_METHOD_DELETE;
-    bool body =
-        http_method(r->http) == HTTP_METHOD_PATCH || strcmp(what, "members") == 0 || is_replace(r);
+    bool body = http_method(r->http) == HTTP_METHOD_PATCH || strcmp(what, "members") == 0 ||
+                is_replace(r) || is_undeletion(r);
     json_t *shown = body && !removal ? image_replay(result) : NULL;
     bool import = strcmp(what, "import") == 0 || strcmp(what, "locations") == 0;
     if (code != 0) {

@@ -3,7 +3,8 @@
  * The change is a batch of image.update, each with the version of the record that was read. So of
  * two rivals that hide the same image, the second is refused and reads again. Rivals for a new name
  * share no record, and both succeed. Each therefore looks once more after its change, and the later
- * one then finds the other. If its host dies before that look, the repeated request makes it. */
+ * one then finds the other. If its host dies before that look, the repeated request makes it.
+ * If it may not hide that rival, it gives way, and is refused as if the rival had come first. */
 #include "tessera/image/replace.h"
 
 #include <stdlib.h>
@@ -30,6 +31,9 @@ struct replacement {
     json_t *wishes; /* the members of struct replace_request that were given */
     json_t *record; /* of the image, as it was last read */
     bool switched;  /* a change has succeeded, so this is the look afterwards */
+    json_t *before; /* the record before that change, or NULL if the change has hidden others */
+    int refusal;    /* not 0: the change under way gives way to a rival, for the reason in `why` */
+    struct err why;
     unsigned attempts;
     struct meta_submit submit;
     image_cb cb;
@@ -72,10 +76,33 @@ static bool is_overtaken(const json_t *switched, const json_t *record)
            !json_equal(json_object_get(record, "name"), json_object_get(switched, "name"));
 }
 
+/* A switch that has hidden other versions stands, and the rival is a second match that came after
+ * it. Otherwise nothing but its own record has to go back. */
+static int give_way(struct replacement *r, struct meta_view *view, int refusal, json_t *commands,
+                    const struct err *why)
+{
+    (void)json_array_clear(commands);
+    int rv = r->before != NULL ? succession_of_retreat(view, r->record, r->before, commands) : 0;
+    r->refusal = refusal;
+    r->why = *why;
+    return rv;
+}
+
+static bool concern_only(const json_t *commands, const char *id)
+{
+    for (size_t i = 0; i < json_array_size(commands); i++) {
+        if (!str_ieq(json_str_or(json_array_get(commands, i), "id", ""), id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static int evaluate(struct replacement *r, json_t *commands, struct err *err)
 {
     meta_view_auto_t *view = NULL;
     json_auto_t *record = NULL;
+    r->refusal = 0;
     int rv = meta_view_open(r->ctx->meta, &view);
     if (rv != 0) {
         return rv;
@@ -92,6 +119,11 @@ static int evaluate(struct replacement *r, json_t *commands, struct err *err)
                        "Image %s is %s. Only an active image can replace other versions.", r->id,
                        json_str(record, "status"));
     }
+    if (!json_equal(json_object_get(record, "visibility"),
+                    json_object_get(r->record, "visibility"))) {
+        json_decref(r->before); /* giving way would undo somebody's change of its readers */
+        r->before = NULL;
+    }
     json_decref(r->record);
     r->record = json_incref(record);
     const struct succession wish = {.ctx = r->ctx,
@@ -103,7 +135,17 @@ static int evaluate(struct replacement *r, json_t *commands, struct err *err)
                                     .from = json_str(r->wishes, "from"),
                                     .has_switched = r->switched};
     rv = check_name(wish.name, err);
-    return rv == 0 ? succession_of_switch(view, &wish, commands, err) : rv;
+    if (rv != 0) {
+        return rv;
+    }
+    rv = succession_of_switch(view, &wish, commands, err);
+    if (!r->switched) {
+        json_decref(r->before);
+        r->before = concern_only(commands, r->id) ? tsr_need(json_deep_copy(record)) : NULL;
+    } else if (rv == TSR_ECONFLICT || rv == TSR_EFORBIDDEN) {
+        return give_way(r, view, rv, commands, err);
+    }
+    return rv;
 }
 
 static void finish(struct replacement *r, int status, const struct err *err)
@@ -112,6 +154,7 @@ static void finish(struct replacement *r, int status, const struct err *err)
     change_answer(r->ctx, status, shown, err, r->cb, r->arg);
     json_decref(r->wishes);
     json_decref(r->record);
+    json_decref(r->before);
     free(r);
 }
 
@@ -139,6 +182,10 @@ static void submitted(struct meta_submit *req, int status, json_t *result, const
     struct replacement *r = req->arg;
     if (status != 0 && !replace_was_raced(status)) {
         finish(r, status, err);
+        return;
+    }
+    if (status == 0 && r->refusal != 0) {
+        finish(r, r->refusal, &r->why);
         return;
     }
     if (status == 0) {

@@ -404,6 +404,32 @@ int succession_of_switch(struct meta_view *view, const struct succession *wish, 
     return rv == 0 ? add_winner(view, &p, commands, err) : rv;
 }
 
+/* The guards keep two rivals from both giving way. */
+int succession_of_retreat(struct meta_view *view, const json_t *winner, const json_t *before,
+                          json_t *commands)
+{
+    static const char *const fields[] = {"name", "visibility", "os_hidden"};
+    static const char *const history[] = {VERSION_STATE, VERSION_PUBLISHED, VERSION_BUILD};
+    json_auto_t *listed = NULL, *set = tsr_need(json_object());
+    int rv = namesakes_list(view, winner, false, &listed);
+    if (rv != 0 || json_array_size(listed) == 0) {
+        return rv;
+    }
+    for (size_t i = 0; i < json_array_size(listed); i++) {
+        append(commands, record_guard(json_array_get(listed, i)));
+    }
+    json_t *update = tsr_need(record_guard(winner));
+    for (size_t i = 0; i < array_len(fields); i++) {
+        (void)json_object_set(set, fields[i], json_object_get(before, fields[i]));
+    }
+    (void)json_object_set(update, "set", set);
+    for (size_t i = 0; i < array_len(history); i++) {
+        history_write(update, history[i], json_str(json_obj(before, "props"), history[i]));
+    }
+    append(commands, update);
+    return 0;
+}
+
 /* --- an undeleted version --------------------------------------------------------------------- */
 
 /* The name may be closed before the undeletion is applied, which must then be planned again. */

@@ -18,6 +18,10 @@ struct succession {
  * the winner's record. It fails as replace_versions does. */
 int succession_of_switch(struct meta_view *view, const struct succession *wish, json_t *commands,
                          struct err *err);
+/* Appends the commands that give @winner the listing and the history of its record @before a
+ * switch, or none if no other version is listed. The last one is its image.update. */
+int succession_of_retreat(struct meta_view *view, const json_t *winner, const json_t *before,
+                          json_t *commands);
 /* Appends the commands that follow the undeletion of @deleted. If its name has a history and a
  * listed version, it comes back hidden, and with no reader that the listed version lacks. The
  * last command is then its image.update. */

@@ -39,6 +39,16 @@ bool cache_warn_if_truncated(const json_t *order)
     return limit > 0;
 }
 
+static void warn_if_name_is_gone(const json_t *order)
+{
+    if (json_str(order, "image_name") != NULL && json_array_size(json_arr(order, "images")) == 0) {
+        (void)fprintf(stderr,
+                      "tessera: warning: order %s covers nothing, because its name finds no active "
+                      "image. If the name or its owner has changed, cancel it, and warm anew\n",
+                      json_str_or(order, "id", "?"));
+    }
+}
+
 static void describe_images(const json_t *order, struct buf *out)
 {
     const json_t *images = json_arr(order, "images");
@@ -78,6 +88,7 @@ static void print_orders(const json_t *orders)
         buf_auto_t images = {0}, caches = {0};
         char counts[array_len(states)][32];
         (void)cache_warn_if_truncated(order);
+        warn_if_name_is_gone(order);
         describe_images(order, &images);
         describe_caches(order, &caches);
         for (size_t k = 0; k < array_len(states); k++) {
@@ -104,6 +115,7 @@ int cmd_cache_orders(struct cli *cli)
     } else if (rv == CLI_OK && cli->argc == 1) {
         cache_print_order(answer, true);
         (void)cache_warn_if_truncated(answer);
+        warn_if_name_is_gone(answer);
     } else if (rv == CLI_OK) {
         print_orders(json_arr(answer, "orders"));
     }

@@ -113,6 +113,22 @@ static int add_named(struct meta_view *view, const char *name, const char *owner
     return 0;
 }
 
+/* A build that was warmed by its name is published under another one. While the name finds nothing,
+ * the order therefore keeps the image for which it was given, as long as that is listed. */
+static int add_followed(struct meta_view *view, const json_t *order, json_t *images)
+{
+    json_auto_t *found = tsr_need(json_object()), *first = NULL;
+    int rv = add_named(view, json_str(order, "image_name"), json_str(order, "owner"), found);
+    if (rv == 0 && json_object_size(found) == 0) {
+        rv = meta_image_get(view, json_str_or(order, "image", ""), &first);
+    }
+    if (first != NULL && !json_bool(first, "os_hidden", false)) {
+        add_image(found, first);
+    }
+    (void)json_object_update(images, found);
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
 static int add_images(struct meta_view *view, const json_t *order, json_t *images, bool *truncated)
 {
     const char *tag = json_str(order, "tag"), *owner = json_str(order, "owner");
@@ -121,7 +137,7 @@ static int add_images(struct meta_view *view, const json_t *order, json_t *image
         return rv == 0 && owner != NULL ? add_tagged(view, tag, owner, images, truncated) : rv;
     }
     if (json_str(order, "image_name") != NULL) {
-        return add_named(view, json_str(order, "image_name"), owner, images);
+        return add_followed(view, order, images);
     }
     json_auto_t *record = NULL;
     int rv = meta_image_get(view, json_str_or(order, "image", ""), &record);
@@ -184,6 +200,13 @@ static json_t *row_of(struct cluster *c, const json_t *cache, const struct progr
                      summary != NULL ? json_integer(caches_age_ms(c, summary)) : NULL);
 }
 
+static const char *lack_of(const json_t *order)
+{
+    return json_str(order, "image_name") != NULL
+               ? "the owner for which it was ordered lists no active image of this name"
+               : "the image is not active";
+}
+
 /* Turns the record @order into what the API shows: its images, and how many of its caches are done,
  * running or have failed. Unless @rows is NULL, it gets a row for each of these caches. */
 static int render(struct cluster *c, struct meta_view *view, const json_t *caches, json_t *order,
@@ -217,9 +240,8 @@ static int render(struct cluster *c, struct meta_view *view, const json_t *cache
         if (!covers(order, cache)) {
             continue;
         }
-        struct progress p = image_inactive
-                                ? (struct progress){"failed", "the image is not active", 0}
-                                : progress_of(c, cache, images);
+        struct progress p = image_inactive ? (struct progress){"failed", lack_of(order), 0}
+                                           : progress_of(c, cache, images);
         json_set_int(order, p.state, json_int(order, p.state, 0) + 1);
         if (rows != NULL) {
             (void)json_array_append_new(rows, row_of(c, cache, &p));

@@ -4,10 +4,13 @@
 
 #include "cli/image/versions.h"
 #include "cli/outcome.h"
+#include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/client/interrupt.h"
 #include "tessera/model/image_version.h"
+
+enum { LOOKS = 3 };
 
 int audience_compare(const json_t *a, const json_t *b)
 {
@@ -43,18 +46,67 @@ json_t *audience_members(struct cli *cli, const json_t *image)
     return by_project;
 }
 
-int audience_call(struct cli *cli, const json_t *version, const char *method, const char *path,
-                  const json_t *body)
+static int outcome_for(struct cli *cli, const char *id, int status, const json_t *answer)
 {
     char label[64];
-    json_auto_t *answer = NULL;
-    int status = connection_try_checked(&cli->conn, method, path, body, &answer);
     if ((status >= 200 && status < 300) || status == 404) {
         return CLI_OK;
     }
-    (void)snprintf(label, sizeof(label), "the version %.36s", json_str_or(version, "id", ""));
+    (void)snprintf(label, sizeof(label), "the version %.36s", id);
     return outcome_tell_failure(cli, &(struct outcome_subject){label, "changed", true}, status,
                                 answer);
+}
+
+int audience_call(struct cli *cli, const json_t *version, const char *method, const char *path,
+                  const json_t *body)
+{
+    json_auto_t *answer = NULL;
+    json_auto_t *condition = tsr_need(
+        json_pack("{s:s?, s:s?, s:s?}", "name", json_str(version, "name"), "owner",
+                  json_str(version, "owner"), "visibility", json_str(version, "visibility")));
+    cli->conn.condition = condition;
+    int status = connection_try_checked(&cli->conn, method, path, body, &answer);
+    cli->conn.condition = NULL;
+    return status == 412 ? AUDIENCE_READ_AGAIN
+                         : outcome_for(cli, json_str_or(version, "id", ""), status, answer);
+}
+
+static json_t *members_of_shared(struct cli *cli, const char *id)
+{
+    json_auto_t *image = tsr_need(json_pack("{s:s, s:s}", "id", id, "visibility", "shared"));
+    return audience_members(cli, image);
+}
+
+int audience_drop_surplus(struct cli *cli, const char *id, const char *model)
+{
+    json_auto_t *members = members_of_shared(cli, id);
+    json_auto_t *allowed =
+        json_object_size(members) > 0 ? members_of_shared(cli, model) : tsr_need(json_object());
+    if (members == NULL || allowed == NULL) {
+        (void)fprintf(stderr,
+                      "tessera: the version %s is shared now, but the members could not be read. "
+                      "Its former members, if there are any, still have access\n",
+                      id);
+        return CLI_FAILED;
+    }
+    int rv = CLI_OK;
+    for (void *at = json_object_iter(members); at != NULL && rv == CLI_OK;
+         at = json_object_iter_next(members, at)) {
+        const char *project = json_object_iter_key(at);
+        if (json_object_get(allowed, project) != NULL) {
+            continue;
+        }
+        char_auto_t *encoded = connection_encode(project), *shown = print_safe(project);
+        json_auto_t *path = tsr_need(json_sprintf("/v2/images/%.64s/members/%s", id, encoded));
+        json_auto_t *answer = NULL;
+        int status =
+            connection_try_checked(&cli->conn, "DELETE", json_string_value(path), NULL, &answer);
+        rv = outcome_for(cli, id, status, answer);
+        (void)fprintf(stderr,
+                      "tessera: project %s %s the version %s, of which it was a member before\n",
+                      shown, rv == CLI_OK ? "has lost" : "can still read", id);
+    }
+    return rv;
 }
 
 /* Listed images that merely share a name, as Nova's backups do, are no versions of each other. But
@@ -64,6 +116,38 @@ static bool is_other_version(const json_t *image, const json_t *other, bool by_n
     return strcmp(json_str_or(image, "id", ""), json_str_or(other, "id", "")) != 0 &&
            (by_name || versions_state(image) != VERSIONS_LISTED ||
             versions_state(other) != VERSIONS_LISTED);
+}
+
+static bool have_same(const json_t *a, const json_t *b, const char *key)
+{
+    return strcmp(json_str_or(a, key, ""), json_str_or(b, key, "")) == 0;
+}
+
+/* Ends it for the version that was read as @first. AUDIENCE_READ_AGAIN: that is no version of the
+ * name any more, or somebody else has ended it. */
+static int end_for(struct cli *cli, const json_t *first, const struct audience_change *change)
+{
+    char path[128];
+    const char *id = json_str_or(first, "id", "");
+    int rv = change->end(cli, first, change->arg);
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
+    for (int look = 0; rv == AUDIENCE_READ_AGAIN && look < LOOKS; look++) {
+        json_auto_t *now = NULL;
+        int status = connection_try_checked(&cli->conn, "GET", path, NULL, &now);
+        if (status != 200) {
+            return outcome_for(cli, id, status, now);
+        }
+        if (!have_same(first, now, "name") || !have_same(first, now, "owner") ||
+            !change->holds(cli, now, change->arg)) {
+            return AUDIENCE_READ_AGAIN;
+        }
+        rv = change->end(cli, now, change->arg);
+    }
+    if (rv == AUDIENCE_READ_AGAIN) {
+        (void)fprintf(stderr, "tessera: others keep changing the version %s\n", id);
+        return CLI_REFUSED;
+    }
+    return rv;
 }
 
 int audience_change_others(struct cli *cli, const json_t *image, bool by_name,
@@ -77,7 +161,10 @@ int audience_change_others(struct cli *cli, const json_t *image, bool by_name,
         if (!is_other_version(image, other, by_name) || !change->holds(cli, other, change->arg)) {
             continue;
         }
-        int rv = ends ? change->end(cli, other, change->arg) : AUDIENCE_STAYS;
+        int rv = ends ? end_for(cli, other, change) : AUDIENCE_STAYS;
+        if (rv == AUDIENCE_READ_AGAIN) {
+            continue;
+        }
         if (rv != CLI_OK && rv != AUDIENCE_STAYS) {
             first = first == CLI_OK ? rv : first;
             continue;

@@ -18,20 +18,24 @@ json_t *audience_members(struct cli *cli, const json_t *image);
 struct audience_change {
     const char *state; /* completes "the hidden version ID stays ...": "active" */
     bool (*holds)(struct cli *cli, const json_t *version, const void *arg);
-    /* Returns an exit code, or AUDIENCE_STAYS. NULL: the versions are only named. */
+    /* Returns an exit code, or one of the values below. NULL: the versions are only named. */
     int (*end)(struct cli *cli, const json_t *version, const void *arg);
     const void *arg;
     size_t ended; /* counts the versions */
 };
-enum { AUDIENCE_STAYS = -1 };
+enum { AUDIENCE_STAYS = -1, AUDIENCE_READ_AGAIN = -2 };
 
 /* Ends it for the other versions of @image if the user has given the name, which is @by_name, and
  * prints the id of each for which it held. Call this after @image itself was changed, so that it
  * finds a version that has taken over the readers meanwhile. */
 int audience_change_others(struct cli *cli, const json_t *image, bool by_name,
                            struct audience_change *change);
-/* Sends a request that changes one of those versions. A missing thing is no failure. */
+/* Sends a request that changes one of those versions, while that has the name, the owner and the
+ * visibility that were read. Otherwise it returns AUDIENCE_READ_AGAIN. A missing thing is no
+ * failure. */
 int audience_call(struct cli *cli, const json_t *version, const char *method, const char *path,
                   const json_t *body);
+/* Removes those members of the shared image @id that the shared image @model lacks. */
+int audience_drop_surplus(struct cli *cli, const char *id, const char *model);
 
 #endif

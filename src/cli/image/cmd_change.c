@@ -12,6 +12,7 @@
 #include "cli/image/project.h"
 #include "cli/image/version_notes.h"
 #include "cli/image/versions.h"
+#include "cli/image/warming.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
@@ -75,10 +76,14 @@ static void tell_returned_members(struct cli *cli, const char *id)
     }
 }
 
-static bool is_wider(struct cli *cli, const json_t *version, const void *fields)
+struct narrowing {
+    const json_t *image, *fields; /* the one that the user has named, and what it has got */
+};
+
+static bool is_wider(struct cli *cli, const json_t *version, const void *arg)
 {
     (void)cli;
-    return audience_compare(version, fields) > 0;
+    return audience_compare(version, ((const struct narrowing *)arg)->fields) > 0;
 }
 
 static bool is_narrower(struct cli *cli, const json_t *version, const void *fields)
@@ -109,13 +114,15 @@ static int set_field(struct cli *cli, const json_t *version, const json_t *field
     return audience_call(cli, version, "PATCH", path, patch);
 }
 
-static int narrow(struct cli *cli, const json_t *version, const void *fields)
+/* The dormant members of a version come alive when it is shared. */
+static int narrow(struct cli *cli, const json_t *version, const void *arg)
 {
-    int rv = set_field(cli, version, fields, "visibility");
-    if (rv == CLI_OK && audience_is_members(fields)) {
-        tell_returned_members(cli, json_str_or(version, "id", ""));
-    }
-    return rv;
+    const struct narrowing *n = arg;
+    int rv = set_field(cli, version, n->fields, "visibility");
+    return rv == CLI_OK && audience_is_members(n->fields)
+               ? audience_drop_surplus(cli, json_str_or(version, "id", ""),
+                                       json_str_or(n->image, "id", ""))
+               : rv;
 }
 
 /* The new owner needs the earlier versions for a rollback. */
@@ -138,7 +145,8 @@ static int edit_other_versions(struct cli *cli, const json_t *image, const json_
     bool by_name = versions_by_name(cli->argv[0], image);
     char open[64];
     (void)snprintf(open, sizeof(open), "more open than %s", visibility != NULL ? visibility : "");
-    struct audience_change wider = {.state = open, .holds = is_wider, .end = narrow, .arg = fields};
+    struct audience_change wider = {
+        .state = open, .holds = is_wider, .end = narrow, .arg = &(struct narrowing){image, fields}};
     struct audience_change closed = {.state = "closed", .holds = is_narrower, .arg = fields};
     struct audience_change owned = {
         .state = "with the former owner", .holds = has_other_owner, .arg = fields};
@@ -163,7 +171,9 @@ static int apply_edit(struct change *c, json_t *image)
     const struct edit *e = c->arg;
     const char *id = json_str_or(image, "id", "");
     char path[128];
-    json_auto_t *now = NULL;
+    bool gives_name =
+        changes(image, e->fields, "owner") && versions_by_name(c->cli->argv[0], image);
+    json_auto_t *now = NULL, *orders = gives_name ? warming_orders_of(c->cli, image) : NULL;
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     int rv = json_array_size(e->patch) > 0 ? change_call(c, "PATCH", path, e->patch, &now) : CLI_OK;
     if (rv != CLI_OK) {
@@ -176,14 +186,19 @@ static int apply_edit(struct change *c, json_t *image)
         changes(image, e->fields, "os_hidden")) {
         version_notes_second_match(c->cli, now);
     }
-    if ((rv = edit_other_versions(c->cli, image, e->fields)) != CLI_OK) {
+    rv = edit_other_versions(c->cli, image, e->fields);
+    int ordered = warming_hand_over(c->cli, orders, id);
+    if (rv != CLI_OK) {
         return rv;
     }
     rv = send_tags(c, id, e->tag_method, e->tags);
     if (rv != CLI_OK && (json_array_size(e->patch) > 0) + json_array_size(e->tags) > 1) {
         (void)fputs("tessera: the changes before that tag were made\n", stderr);
     }
-    return rv == CLI_OK ? images_report(c->cli, id, "was changed") : rv;
+    if (rv != CLI_OK) {
+        return rv;
+    }
+    return ordered == CLI_OK ? images_report(c->cli, id, "was changed") : ordered;
 }
 
 int cmd_image_set(struct cli *cli)

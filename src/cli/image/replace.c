@@ -114,18 +114,32 @@ static const json_t *find_equal(struct cli *cli, const json_t *listed, const jso
     return NULL;
 }
 
+/* Somebody may have listed it meanwhile, and then it stays. */
 static void discard(struct cli *cli, const json_t *image)
 {
     const char *id = json_str_or(image, "id", "");
     char path[128];
+    json_auto_t *hidden = tsr_need(json_pack("{s:b}", "os_hidden", true));
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
+    cli->conn.condition = hidden;
     int status = connection_try(&cli->conn, "DELETE", path, NULL, NULL);
-    if (status != 204 && status != 404) {
+    cli->conn.condition = NULL;
+    if (status != 204 && status != 404 && status != 412) {
         (void)fprintf(stderr,
                       "tessera: warning: the hidden image %s is not needed, and may still exist: "
                       "delete it\n",
                       id);
     }
+}
+
+/* Nobody wants the twin of the listed version back, and a nightly job would pile them up among the
+ * deleted images. The reply is 404 unless the cluster keeps those. */
+static void discard_twin(struct cli *cli, const json_t *image)
+{
+    char path[128];
+    discard(cli, image);
+    (void)snprintf(path, sizeof(path), "/v1/deleted-images/%.64s", json_str_or(image, "id", ""));
+    (void)connection_try(&cli->conn, "DELETE", path, NULL, NULL);
 }
 
 /* A build that dies in the middle of a pipe looks like the end of its data. The snapshot of a
@@ -179,7 +193,9 @@ int replace_publish(struct cli *cli, const struct upload_options *o, const json_
         rv = interrupt_came() ? CLI_FAILED
                               : switching_make(cli, equal != NULL ? equal : image, &s, &winner);
     }
-    if (s.is_unfit || (rv == CLI_OK && equal != NULL)) {
+    if (rv == CLI_OK && equal != NULL) {
+        discard_twin(cli, image);
+    } else if (s.is_unfit) {
         discard(cli, image);
     } else if (rv != CLI_OK && !s.was_made) {
         tell_what_is_left(image, s.visibility);

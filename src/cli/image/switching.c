@@ -217,8 +217,10 @@ static void tell_changes(struct cli *cli, const struct switching *s, const struc
 
 /* --- switching -------------------------------------------------------------------------------- */
 
-static int send_switch(struct cli *cli, const char *id, struct switching *s, json_t **winner_out)
+static int send_switch(struct cli *cli, const json_t *image, struct switching *s,
+                       json_t **winner_out)
 {
+    const char *id = json_str_or(image, "id", "");
     char label[64];
     buf_auto_t path = {0};
     json_auto_t *answer = NULL, *probe = NULL;
@@ -228,9 +230,14 @@ static int send_switch(struct cli *cli, const char *id, struct switching *s, jso
     add_parameter(&path, "visibility", s->visibility);
     add_parameter(&path, "from", s->from);
     const char *target = tsr_need(path.failed ? NULL : path.data);
+    /* Without a name in the request, it would switch whatever name the image has by now. */
+    json_auto_t *condition = tsr_need(json_pack("{s:s?, s:s?}", "name", json_str(image, "name"),
+                                                "owner", json_str(image, "owner")));
+    cli->conn.condition = s->change == NULL ? condition : NULL;
     int status = s->change != NULL
                      ? change_try(s->change, "POST", target, NULL, &answer)
                      : connection_try_checked(&cli->conn, "POST", target, NULL, &answer);
+    cli->conn.condition = NULL;
     s->was_made = status == 200;
     s->is_unfit = status == 415;
     if (s->was_made) {
@@ -265,7 +272,7 @@ int switching_make(struct cli *cli, const json_t *image, struct switching *s, js
     json_auto_t *members = audience_members(cli, image);
     const struct before b = {image, members, listed, json_array_get(listed, 0)};
     if ((needs_rules(cli, s, &b) && (rv = check_host(cli, image)) != CLI_OK) ||
-        (rv = send_switch(cli, id, s, &winner)) != CLI_OK ||
+        (rv = send_switch(cli, image, s, &winner)) != CLI_OK ||
         (rv = check_winner(cli, s, &b, winner)) != CLI_OK) {
         return rv;
     }

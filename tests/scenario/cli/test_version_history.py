@@ -33,10 +33,10 @@ def says(results, what, done, *words, code=0):
     results.check(what, good, "" if good else str(done))
 
 
-def interfering(site, request, action):
+def interfering(site, request, action, after=0):
     """A shell on the local socket, in which @action runs before the command gets its answer to @request."""
     gate = RequestGate(os.path.join(site.cluster.dir, lib.new_id()[-8:]), site.socket)
-    gate.at(request, lambda: action() or True)
+    gate.at(request, lambda: action() or True, after)
     return Shell(site.cluster, site.results, {"TESSERA_SOCKET": gate.path})
 
 
@@ -124,6 +124,35 @@ def closing_beside_a_switch(site, results):
     results.equal("a version that is listed meanwhile is closed too", readable(site, [old, new]), [])
 
 
+def closing_beside_other_changes(site, results):
+    """Each version changes after the command has read it."""
+    moved, narrowed, closed, listed = publish(site, "moving", 4, visibility="public")
+
+    def interfere():
+        site.root(f"tessera image set {moved} --name elsewhere --replace --public")
+        site.root(f"tessera image set {narrowed} --community; tessera image set {closed} --private")
+
+    shell = interfering(site, "GET /v2/images?visibility=all", interfere, after=2)
+    shell("tessera image set moving --shared")
+    results.equal("it closes no other name, and opens no version that somebody has closed",
+                  [site.client.show(image).json()["visibility"] for image in (moved, narrowed, closed, listed)],
+                  ["public", "shared", "private", "shared"])
+
+
+def narrowing_to_members(site, results):
+    for name, is_member in (("dormant", False), ("member", True)):
+        old = site.publish(name)
+        share(site, old)
+        site.root(f"tessera image set {old} --public")
+        new = site.publish(name, visibility="public")
+        if is_member:
+            site.root(f"tessera image set {new} --shared")
+            share(site, new)
+        site.root(f"tessera image set {name} --shared")
+        results.equal(f"a hidden version keeps only the members of the name ({name})", readable(site, [old, new]),
+                      [old, new] if is_member else [])
+
+
 def new_owner(site, results):
     earlier, bad = publish(site, "given", 2)
     site.root("tessera image rollback given")
@@ -189,6 +218,23 @@ def rollback_beside_a_publication(site, results):
     shell = interfering(site, "GET /v1/image-replacement", lambda: fix.append(site.publish("busy")))
     shell.refused("tessera image rollback busy", 3, "meanwhile")
     results.equal("the version that came meanwhile stays", site.named("busy"), fix)
+
+
+def rollback_to_a_version_that_leaves(site, results):
+    old, bad = publish(site, "left", 2)
+    shell = interfering(site, "GET /v1/image-replacement",
+                        lambda: site.root(f"tessera image set {old} --name taken --replace"))
+    shell.refused("tessera image rollback left", 3, "has changed since")
+    results.equal("both names stay as they were", (site.named("left"), site.named("taken")), ([bad], [old]))
+
+
+def twins_and_deleted_images(site, results):
+    site.root("tessera config set delete_delay 1d")
+    site.build()
+    printed = {site.web("tessera image upload app.qcow2 --name nightly --replace") for _ in range(3)}
+    deleted = site.client.call("GET", "/v1/deleted-images").json()["deleted_images"]
+    results.equal("a repeated job keeps its version, and leaves no deleted twin",
+                  (len(printed), [entry for entry in deleted if entry["image"]["name"] == "nightly"]), (1, []))
 
 
 def repeated_promotion(site, results):
@@ -407,7 +453,8 @@ def body(vendor, cluster, results):
                       closing_beside_a_switch, new_owner, undeleting_into_a_closed_name, renaming, unknown_tokens,
                       administrators_filters, rollbacks, hidden_by_hand, rollback_beside_a_publication,
                       repeated_promotion, cleaning_up, cleaning_up_after_repeated_jobs, returning_versions,
-                      advice, second_matches, flawed_data, machines, slow_upload, lost_data):
+                      advice, second_matches, flawed_data, machines, slow_upload, closing_beside_other_changes,
+                      narrowing_to_members, rollback_to_a_version_that_leaves, twins_and_deleted_images, lost_data):
             results.note(story.__name__)
             story(site, results)
 

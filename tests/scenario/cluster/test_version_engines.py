@@ -8,10 +8,10 @@ import time
 from lib import machines
 
 
-def publish(host, name="app"):
+def publish(host, name="app", *options):
     build = pathlib.Path(host.dir, "build.raw")
     build.write_bytes(os.urandom(8192))
-    return host.must("image", "upload", build, "--name", name, "--replace").split()[-1]
+    return host.must("image", "upload", build, "--name", name, "--replace", *options).split()[-1]
 
 
 def covered(host):
@@ -42,6 +42,25 @@ def warming(site, results):
                   [409, 400, 400])
     other = host.call("POST", "/v1/cache-orders", {"image": image, "follow": True, "all": True})
     results.equal("another owner's name gets an order of its own", (other.status, len(covered(host))), (200, 3))
+
+
+def warming_what_moves(site, results):
+    host = site.cluster(1)[0]
+    project = json.loads(host.must("project", "create", "heir", "--json"))["id"]
+    build = publish(host, "app-1")
+    host.must("cache", "warm", "app-1", "--all")
+    host.must("image", "set", "app-1", "--name", "app", "--replace")
+    results.equal("a build that was warmed stays so when it is published", covered(host), [("app-1", [build])])
+    host.must("cache", "warm", "app", "--all")
+    publish(host)
+    results.check("until it is replaced, which the list says", "covers nothing" in host.command("cache", "orders")[1])
+
+    host.must("image", "delete", build)
+    host.must("image", "set", "app", "--owner", project)
+    later = host.upload(seed=1)[0]
+    host.must("image", "set", later, "--owner", project)
+    host.must("image", "set", later, "--name", "app", "--replace")
+    results.equal("an order goes along to the name's new owner", covered(host), [("app", [later]), ("app-1", [])])
 
 
 def backups(site, results):
@@ -88,5 +107,38 @@ def undeletion_beside_a_publication(site, results):
             results.equal("both succeed, and the new version is listed alone", (statuses, listed), ([200, 200], [new]))
 
 
+def undeletion_of_a_wider_version(site, results):
+    """The switch may not hide a public version. If it finds one only afterwards, it has to give way."""
+    hosts = site.cluster(3)
+    hosts[0].must("config", "set", "delete_delay", "1d")
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+        for number in range(20):
+            name = f"wide-{number}"
+            old, new = publish(hosts[0], name, "--public"), hosts[0].upload(seed=number)[0]
+            hosts[0].must("image", "delete", old)
+            before = hosts[0].call("GET", f"/v2/images/{new}").json()
+            undeletion = pool.submit(hosts[(number + 1) % 3].call, "POST", f"/v1/deleted-images/{old}/undelete")
+            time.sleep(number / 4000)  # each round tries another moment
+            status = hosts[number % 3].call("POST", f"/v1/images/{new}/replace?name={name}").status
+            results.equal("the undeletion succeeds", undeletion.result().status, 200)
+            listed = [image["id"] for image in hosts[0].call("GET", f"/v2/images?name={name}").json()["images"]]
+            results.check("the name has one match, which the switch's reply tells",
+                          (status, listed) in ((200, [new]), (409, [old])), f"{status} {listed}")
+            after = hosts[0].call("GET", f"/v2/images/{new}").json()
+            results.check("a refused switch leaves its image as it was",
+                          status == 200 or after | {"updated_at": ""} == before | {"updated_at": ""}, str(after))
+
+
+def repeated_undeletion(site, results):
+    host = site.cluster(1)[0]
+    host.must("config", "set", "delete_delay", "1d")
+    old, _ = publish(host), publish(host)
+    host.must("image", "delete", old)
+    first, again = (host.call("POST", f"/v1/deleted-images/{old}/undelete", None, {"Idempotency-Key": "once"})
+                    for _ in range(2))
+    results.equal("a repeated undeletion gets the first answer", (again.status, again.data), (200, first.data))
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("version_engines", warming, backups, undeletion_beside_a_publication))
+    raise SystemExit(machines.run("version_engines", warming, warming_what_moves, backups,
+                                  undeletion_beside_a_publication, undeletion_of_a_wider_version, repeated_undeletion))

@@ -3328,6 +3328,12 @@ paths:
       - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
       - {name: length, in: query, description: The Content-Length of the PUT., schema: {type: integer}}
       - {name: chunk_digests, in: query, description: As for an upload., schema: {type: boolean}}
+      - name: attended
+        in: query
+        description: >-
+          The sender has made the image for this stream, and renews the stream every 5 seconds. Each renewal then moves `expires_at`,
+          and the image is deleted if the stream expires. Hosts of 2.0.0 ignore it.
+        schema: {type: boolean}
       - {name: X-OpenStack-Image-Size, in: header, schema: {type: integer}}
       - {name: X-Image-Meta-Store, in: header, schema: {type: string}}
       responses:
@@ -3394,11 +3400,20 @@ paths:
       operationId: renewStream
       tags: [Uploads]
       summary: Keep a stream from expiring
+      description: >-
+        With `piece` and `size`, it also makes the stream long enough for that piece, so that the next one can be sent beside it.
+        Hosts of 2.0.0 ignore these two, and answer 204.
       x-access: open
       security: []
       parameters:
       - {name: X-Tessera-Grant, in: header, required: true, schema: {type: string}}
+      - {name: piece, in: query, description: The number of a piece., schema: {type: integer, minimum: 0}}
+      - {name: size, in: query, description: Its plain bytes., schema: {type: integer, minimum: 1}}
       responses:
+        '200':
+          description: The piece is admitted.
+          content:
+            application/json: {schema: {type: object, required: [admitted], properties: {admitted: {type: boolean}}}}
         '204': {description: No content}
         '400': {$ref: '#/components/responses/BadRequest'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -4714,6 +4729,7 @@ components:
         error_reason: {type: [string, 'null']}
         fingerprint: {type: [string, 'null']}
         stage: {type: boolean}
+        attended: {type: boolean, description: Only a stream has it. See startStream.}
         by_manifest: {type: boolean, description: It was begun by startUploadByManifest.}
         digest: {type: [string, 'null']}
         digest_chunk_bytes: {type: integer, description: The digest of a piece is made of those of its chunks of this size.}

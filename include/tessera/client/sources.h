@@ -19,7 +19,7 @@ enum {
 };
 
 struct sources {
-    struct source {
+    struct source_address {
         char url[SOURCE_URL];
         unsigned silences; /* since data last arrived */
         bool failed;       /* its last attempt ended with an error, and brought no data */

@@ -1,6 +1,6 @@
-/* A stream is an upload in pieces that stands for one PUT of an image's data, so that a cache can
- * continue that request on another host. Its pieces come in order, and its size may be unknown: it
- * then grows with each piece, and takes its quota as it grows.
+/* A stream is an upload in pieces that stands for one PUT of an image's data, so that a cache or
+ * the command can continue on another host (sender.h). Its pieces come in order, and its size may
+ * be unknown: it then grows with each piece, and takes its quota as it grows.
  *
  * Only the beginning needs a token. The sender chooses a secret, the grant, which opens this one
  * upload from then on. The hosts store only its digest. Errors are those that the PUT would get.
@@ -11,14 +11,18 @@
 
 #include "tessera/base/id.h"
 #include "tessera/image.h"
+#include "tessera/sender.h"
 
-enum { IMAGE_STREAM_PIECE_BYTES = 16 * 1024 * 1024 };
+enum { IMAGE_STREAM_PIECE_BYTES = SENDER_PIECE_MAX };
 
 struct image_stream {
     const char *image;
     uint8_t digest[32];     /* of the grant and the image's id */
     char id[UUID_TEXT + 1]; /* of the upload, which is made of the digest */
     bool chunk_digests;     /* for image_stream_begin: as PIECES_CHUNK_DIGESTS */
+    /* Likewise. Its sender renews it every few seconds, and `expires_at` shows each renewal, so
+     * that others can tell whether the sender lives. Its image is deleted when it expires. */
+    bool attended;
 };
 /* Borrows @image. TSR_EINVAL: @grant is NULL, or does not have 64 hexadecimal digits. */
 int image_stream_init(struct image_stream *s, const char *image, const char *grant,

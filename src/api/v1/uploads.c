@@ -1,8 +1,8 @@
 /* /v1/uploads: an image's data in pieces (docs/uploads.md). A piece flows into the service like the
  * body of PUT file (image/file.c).
  *
- * /v1/images/{id}/stream: the same for a cache that stands in for one PUT. These routes are
- * API_DATA, so their errors have the form in which the cache can pass them on. */
+ * /v1/images/{id}/stream: the same in place of one PUT. These routes are API_DATA, so their errors
+ * have the form in which a cache can pass them on. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -359,6 +359,10 @@ static void stream_begin(struct api_req *r)
     struct image_stream s;
     struct image_upload_options put = {.caller = &r->caller, .repeats = api_client_repeats(r)};
     const char *store = http_header(r->http, "X-Image-Meta-Store");
+    unsigned attended = 0;
+    if (!read_flag(r, "attended", 1, &attended)) {
+        return;
+    }
     if (!size_of(api_param(r, "length"), &put.content_length) ||
         !size_of(http_header(r->http, "x-openstack-image-size"), &put.size_header)) {
         api_errorf(r, TSR_EINVAL, "length and x-openstack-image-size must be numbers of bytes.");
@@ -367,6 +371,7 @@ static void stream_begin(struct api_req *r)
                    "The store named by X-Image-Meta-Store does not exist, or is read-only.");
     } else if (stream_of(r, &s) && !image_awaits_abort(r, r->args[0], stream_begin)) {
         s.chunk_digests = accepts_chunk_digests(r);
+        s.attended = attended != 0;
         api_hold(r);
         image_stream_begin(r->o->image, &s, &put, started_cb, r);
     }
@@ -402,12 +407,26 @@ static void stream_piece(struct api_req *r)
     }
 }
 
+static void admitted_cb(void *arg, int status, json_t *result, const struct err *err)
+{
+    json_auto_t *admitted = json_pack("{s:b}", "admitted", true);
+    (void)result;
+    answer(arg, 200, status, admitted, err);
+}
+
+/* A proxy may answer `Expect: 100-continue` itself, so a sender behind one announces its piece. */
 static void stream_renew(struct api_req *r)
 {
     struct image_stream s;
-    if (stream_of(r, &s)) {
+    int64_t piece, size;
+    if (!size_of(api_param(r, "piece"), &piece) || !size_of(api_param(r, "size"), &size) ||
+        (piece < 0) != (size < 0) || piece > UINT32_MAX || size == 0) {
+        api_errorf(r, TSR_EINVAL, "piece and size must be the number and the bytes of a piece.");
+    } else if (stream_of(r, &s)) {
+        bool announces = size > 0;
         api_hold(r);
-        image_stream_extend(r->o->image, &s, 0, 0, image_empty_cb, r);
+        image_stream_extend(r->o->image, &s, announces ? (uint32_t)piece : 0, announces ? size : 0,
+                            announces ? admitted_cb : image_empty_cb, r);
     }
 }
 

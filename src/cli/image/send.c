@@ -7,39 +7,108 @@
 #include "cli/image/unfinished.h"
 #include "cli/image/upload_run.h"
 #include "cli/image/verified.h"
+#include "cli/outcome.h"
+#include "client/transfer/abandoned.h"
 #include "client/transfer/pieces.h"
 #include "client/transfer/refusal.h"
+#include "client/transfer/stream.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/client/checksum.h"
 #include "tessera/client/interrupt.h"
+#include "tessera/client/other_hosts.h"
 #include "tessera/model/image_status.h"
+#include "tessera/sender.h"
 
 enum { IMAGES_MAX = 3 }; /* how many a run begins, if other clients write to them */
 
-/* --- in one request ------------------------------------------------------------------------- */
+/* --- in one request, or as a stream --------------------------------------------------------- */
+
+/* The source, and what was read of it to find out whether it fills a piece. */
+struct lookahead {
+    struct source *s;
+    struct buf ahead;
+    size_t given;
+    bool ended;
+    int error;
+};
+
+static long read_source(struct lookahead *r, void *data, size_t size)
+{
+    long n = r->ended ? 0 : source_read_body(r->s, data, size);
+    r->ended = n == 0;
+    r->error = n < 0 ? (int)n : 0;
+    return n;
+}
+
+static void read_ahead(struct lookahead *r)
+{
+    if (buf_reserve(&r->ahead, SENDER_PIECE_MAX) != 0) {
+        tsr_out_of_memory();
+    }
+    meter_start(&r->s->meter, "read", 0);
+    while (r->ahead.size < SENDER_PIECE_MAX && !r->ended && r->error == 0) {
+        long n = read_source(r, r->ahead.data + r->ahead.size, SENDER_PIECE_MAX - r->ahead.size);
+        r->ahead.size += n > 0 ? (size_t)n : 0;
+        meter_set(&r->s->meter, (int64_t)r->ahead.size, 0);
+    }
+    meter_end(&r->s->meter);
+}
+
+static long read_on(void *arg, void *data, size_t size)
+{
+    struct lookahead *r = arg;
+    if (r->given >= r->ahead.size) {
+        buf_free(&r->ahead);
+        return read_source(r, data, size);
+    }
+    size_t left = r->ahead.size - r->given, n = left < size ? left : size;
+    memcpy(data, r->ahead.data + r->given, n);
+    r->given += n;
+    return (long)n;
+}
+
+/* -1: not known before the data has been read. */
+static int64_t announced_size(const struct source *s)
+{
+    return s->unpacked != NULL ? unpacked_size(s->unpacked) : -1;
+}
+
+/* The upload has failed on this machine. Returns the exit code, or CLI_OK if that is not so. */
+static int tell_local_failure(struct lookahead *r)
+{
+    if (interrupt_came()) {
+        (void)fputs(SEND_INTERRUPTED, stderr);
+        return CLI_FAILED;
+    }
+    if (r->error != 0 && r->s->err.code == 0) {
+        (void)err_set(&r->s->err, r->error, "%s", err_text(r->error));
+    }
+    return r->s->err.code != 0 ? source_failed(r->s) : CLI_OK;
+}
 
 static void progress(void *arg, int64_t sent, int64_t send_total, int64_t received,
                      int64_t receive_total)
 {
-    struct source *s = arg;
+    struct lookahead *r = arg;
     (void)received;
     (void)receive_total;
-    meter_set(&s->meter, sent, send_total);
+    meter_set(&r->s->meter, sent, send_total);
 }
 
-static int send_whole(struct cli *cli, const char *id, struct source *s)
+static int send_whole(struct cli *cli, const char *id, struct lookahead *r)
 {
+    struct source *s = r->s;
     char url[1200], size_header[64];
     const char *headers[1];
     struct http_client_request req = {0};
     struct http_client_reply reply = {0};
     struct err err = {0};
-    if (s->unpacked != NULL && unpacked_size(s->unpacked) >= 0) { /* so that limits apply at once */
+    if (announced_size(s) >= 0) { /* so that limits apply at once */
         (void)snprintf(size_header, sizeof(size_header), "X-OpenStack-Image-Size: %lld",
-                       (long long)unpacked_size(s->unpacked));
+                       (long long)announced_size(s));
         headers[req.header_count++] = size_header;
         req.headers = headers;
     }
@@ -47,20 +116,17 @@ static int send_whole(struct cli *cli, const char *id, struct source *s)
     req.method = "PUT";
     req.url = url;
     req.content_type = "application/octet-stream";
-    req.read_body = source_read_body;
+    req.read_body = read_on;
     req.read_size = s->size;
     req.progress = progress;
     req.stop = interrupt_stops;
-    req.arg = s;
+    req.arg = r;
     meter_start(&s->meter, "sent", 0);
     int rv = connection_transfer(&cli->conn, &req, &reply, &err);
     meter_end(&s->meter);
-    if (rv != 0 && interrupt_came()) {
-        (void)fputs(SEND_INTERRUPTED, stderr);
-        return CLI_FAILED;
-    }
-    if (rv != 0 && s->err.code != 0) {
-        return source_failed(s);
+    int local = rv != 0 ? tell_local_failure(r) : CLI_OK;
+    if (local != CLI_OK) {
+        return local;
     }
     if (rv != 0) {
         json_auto_t *why = json_pack("{s:{s:s}}", "error", "message", err.msg);
@@ -74,12 +140,47 @@ static int send_whole(struct cli *cli, const char *id, struct source *s)
     return rv;
 }
 
+/* Sends all of @s into the new image of @p, which was made of @body. */
+static int send_once(struct cli *cli, const struct pieces *p, const json_t *body, struct source *s)
+{
+    struct lookahead r = {.s = s};
+    struct stream stream = {.conn = &cli->conn,
+                            .image = p->image,
+                            .fields = body,
+                            .size = announced_size(s),
+                            .stall = p->stall,
+                            .read = read_on,
+                            .arg = &r};
+    bool streams = s->size < 0 && (stream.size < 0 || stream.size >= SENDER_PIECE_MAX);
+    if (streams) {
+        other_hosts_find(&cli->conn, &stream.hosts);
+    }
+    if (streams && stream.size < 0) {
+        read_ahead(&r);
+        streams = !r.ended;
+    }
+    int code = streams && r.error == 0 ? stream_send(&stream) : r.error;
+    int rv = code != 0 ? tell_local_failure(&r) : CLI_OK;
+    if (code == 0 && (!streams || stream.is_declined)) {
+        rv = send_whole(cli, p->image, &r);
+    }
+    buf_free(&r.ahead);
+    return rv != CLI_OK ? rv : cli_exit_code(code);
+}
+
+/* The image of a killed run may be the one that the quota has no room for. */
 static int create(struct cli *cli, const json_t *body, char *id, size_t id_size)
 {
+    static const struct outcome_subject subject = {.label = "the request", .done = "executed"};
     json_auto_t *image = NULL;
-    int rv = cli_call(cli, "POST", "/v2/images", body, &image);
+    int status = connection_try(&cli->conn, "POST", "/v2/images", body, &image);
+    if (status == 413 && abandoned_cancel(&cli->conn, body, NULL)) {
+        json_decref(image);
+        image = NULL;
+        status = connection_try(&cli->conn, "POST", "/v2/images", body, &image);
+    }
     (void)str_copy(id, id_size, json_str_or(image, "id", ""));
-    return rv;
+    return outcome_of_reply(cli, &subject, status, image, NULL);
 }
 
 /* Whether the file still is what was sent, which had the SHA-512 @sent. */
@@ -142,7 +243,7 @@ static int upload_whole(struct cli *cli, struct pieces *p, const json_t *body, s
         s->sent_sum = s->sum;
         vendor_sum_begin(&s->sent_sum);
     }
-    rv = send_whole(cli, id, s);
+    rv = send_once(cli, p, body, s);
     digest_final(s->sha512, sum);
     digest_free(s->sha512);
     s->sha512 = NULL;

@@ -1,6 +1,7 @@
 /* Makes an active image of local data. Large files and the disks of exports are sent in pieces, if
  * the service supports that, so that the same command can continue after an interruption.
- * Everything else goes in one request, and so does data that is unpacked on its way. */
+ * Pipes and data that is unpacked on its way go as a stream of pieces. Small data, and data for a
+ * service that takes no pieces, goes in one request. */
 #ifndef CLI_IMAGE_SEND_H
 #define CLI_IMAGE_SEND_H
 

@@ -45,7 +45,7 @@ struct source {
     char head[FORMAT_HEAD];     /* of a pipe: what was read to find the format, and is sent first */
     size_t head_size, head_sent;
     off_t begin;           /* where the data begins in its file; -1: it cannot be read twice */
-    struct digest *sha512; /* of what one request has sent */
+    struct digest *sha512; /* of what was read for one request or stream */
     int64_t sent;
     struct meter meter;
 };

@@ -8,6 +8,7 @@
 
 #include "cli/image/image_patch.h"
 #include "cli/image/upload_run.h"
+#include "client/transfer/abandoned.h"
 #include "client/transfer/pieces.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/id.h"
@@ -253,11 +254,13 @@ static json_t *best_of(const json_t *images, const json_t *fields)
     return best;
 }
 
-/* An image is `saving` while the hosts check its pieces, or until they notice that its sender has
- * gone. */
+/* An image is `saving` while the hosts check its pieces, or until somebody notices that its sender
+ * has gone. */
 int unfinished_find(struct cli *cli, const struct upload_options *o, const json_t *fields,
                     json_t **image_out)
 {
+    json_auto_t *named = tsr_need(json_copy((json_t *)(uintptr_t)fields));
+    (void)json_set_str(named, "name", o->name);
     uint64_t until_ms = clock_now_ms() + o->stall.hosts_ms;
     for (bool told = cli->quiet;; told = true) {
         json_auto_t *images = tsr_need(json_array());
@@ -272,7 +275,9 @@ int unfinished_find(struct cli *cli, const struct upload_options *o, const json_
                           "tessera: waiting for image %s of an earlier run, which is being saved\n",
                           json_str_or(image, "id", ""));
         }
-        retry_pause(LOOK_MS);
+        if (!abandoned_cancel(&cli->conn, named, NULL)) {
+            retry_pause(LOOK_MS);
+        }
     }
 }
 

@@ -71,7 +71,7 @@ bool sources_silent(struct sources *s, uint64_t now_ms)
 
 int sources_next(struct sources *s, bool silence, uint64_t now_ms)
 {
-    struct source *last = &s->all[s->now];
+    struct source_address *last = &s->all[s->now];
     bool all_failed = true;
     advance(s, now_ms);
     if (s->has_data && !silence) {

@@ -47,7 +47,7 @@ struct uploads {
     void (*closed)(void *role); /* not NULL: the cache waits for their end */
     json_t *notes;              /* upload_notes.c: {grant: image} */
     bool writing;
-    unsigned borrowed; /* upload_window.c: pieces */
+    unsigned borrowed; /* pieces, of the budget of sender.h */
 };
 
 struct cache_role {

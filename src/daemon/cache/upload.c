@@ -1,5 +1,5 @@
 /* Turns a PUT of an image's data into a stream of pieces (image/stream.h), each of which any host
- * can take. upload_window.h keeps and sends the pieces.
+ * can take. sender.h makes the calls of SENDING and SEALING.
  *
  *   state      the call             leaves when                       to
  *   BEGINNING  begins the stream    a host agrees                     SENDING
@@ -20,18 +20,15 @@
 #include <string.h>
 
 #include "daemon/cache/upload_notes.h"
-#include "daemon/cache/upload_window.h"
 #include "tessera/base/assert.h"
-#include "tessera/base/backoff.h"
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/http/caller.h"
-#include "tessera/image/stream.h"
+#include "tessera/sender.h"
 
-enum { UPLOADS_MAX = 16 };                  /* that hold memory; more are passed on */
-enum { FIRST_POLL_MS = 20, POLL_MS = 200 }; /* the check often ends soon after the seal */
+enum { UPLOADS_MAX = 16 }; /* that hold memory; more are passed on */
 enum { RENEW_MS = 20000, CLOSE_MS = 3000, END_WAIT_MS = 15 * 60 * 1000 };
 
 enum upload_state { BEGINNING, SENDING, SEALING, DROPPING, ENDING, EMPTY };
@@ -45,39 +42,47 @@ enum outcome {
     OUTCOME_EMPTY,    /* the body has no data, which a stream cannot express */
 };
 
+/* Carries one call of the sender at a time. */
+struct line {
+    struct upload *upload;
+    struct http_caller *caller;
+};
+
 struct upload {
     struct list link;
     struct cache_role *role;
     struct http_req *req; /* NULL: it was answered, or the client is gone */
     struct http_caller *caller;
-    struct timer timer; /* until the next renewal, or the next question about the check */
     enum upload_state state;
     char image[UUID_TEXT + 1], grant[UPLOAD_GRANT_TEXT + 1];
-    struct buf fields;            /* the header lines of all calls */
-    struct buf first_fields;      /* those that only the beginning has, such as the token */
-    bool repeats;                 /* the client does (ADR 0009) */
-    bool ended;                   /* no more of the body will come */
-    bool cut;                     /* the client left before that */
-    struct upload_window *window; /* while SENDING */
-    bool has_pieces_out;          /* they keep the stream alive, so no renewal is due */
-    int64_t stored, checked;
-    uint64_t progress_ms; /* when the check, or the queue in which it waits, last moved */
-    uint64_t poll_ms;     /* the last pause between two questions about the check */
-    char digest_hex[65];
+    struct buf fields;       /* the header lines of all calls */
+    struct buf first_fields; /* those that only the beginning has, such as the token */
+    bool repeats;            /* the client does (ADR 0009) */
+    bool ended;              /* no more of the body will come */
+    bool cut;                /* the client left before that */
+    struct sender *sender;   /* while SENDING and SEALING */
+    struct line lines[SENDER_LINES];
     enum outcome outcome;
     struct http_kept_reply *reply;
 };
+
+static void stop_sending(struct upload *u)
+{
+    for (size_t i = 0; u->sender != NULL && i < array_len(u->lines); i++) {
+        http_caller_free(u->lines[i].caller);
+    }
+    sender_free(&u->sender);
+}
 
 static void upload_free(struct upload *u)
 {
     struct cache_role *r = u->role;
     list_remove(&u->link);
-    timer_stop(&u->timer);
     http_caller_free(u->caller);
     http_kept_free(u->reply);
     buf_free(&u->fields);
     buf_free(&u->first_fields);
-    upload_window_free(&u->window);
+    stop_sending(u);
     free(u);
     if (r->uploads.closed != NULL && list_empty(&r->uploads.list)) {
         timer_start(&r->uploads.timer, 0);
@@ -102,7 +107,6 @@ static void call_with(struct upload *u, struct http_caller *caller, const char *
                      method, u->image, rest, u->fields.data, more, c.size);
     c.head = tsr_need(head.failed ? NULL : head.data);
     c.new_route = u->state != BEGINNING;
-    timer_stop(&u->timer);
     http_caller_start(caller, &c);
 }
 
@@ -113,18 +117,11 @@ static void call(struct upload *u, const char *method, const char *rest, const c
     call_with(u, u->caller, method, rest, more, c);
 }
 
-/* The body of a reply that has the @wanted status, or NULL. */
-static json_t *reply_json(struct upload *u, int status, int wanted)
+static json_t *json_of(const struct http_kept_reply *reply)
 {
     size_t size = 0;
-    if (status != wanted) {
-        return NULL;
-    }
-    struct http_kept_reply *reply = http_caller_take(u->caller);
-    const char *body = http_kept_body(reply, &size);
-    json_t *json = json_parse(body, size);
-    http_kept_free(reply);
-    return json;
+    const char *body = reply != NULL ? http_kept_body(reply, &size) : NULL;
+    return size > 0 ? json_parse(body, size) : NULL;
 }
 
 static uint64_t body_wait_ms(const struct upload *u)
@@ -163,6 +160,7 @@ static void answer(struct upload *u)
 
 static void take_outcome(struct upload *u, enum outcome without_reply)
 {
+    http_kept_free(u->reply);
     u->reply = http_caller_take(u->caller);
     u->outcome = u->reply != NULL ? OUTCOME_REPLY : without_reply;
 }
@@ -227,7 +225,7 @@ static void end_stream(struct upload *u)
 {
     u->state = ENDING;
     call_end(u, u->outcome == OUTCOME_EMPTY ? (uint64_t)u->role->cfg->cache_wait_ms : 0, on_ended);
-    upload_window_free(&u->window);
+    stop_sending(u);
 }
 
 /* The outcome is set. */
@@ -238,122 +236,88 @@ static void fail(struct upload *u)
         return;
     }
     u->state = DROPPING;
-    timer_stop(&u->timer);
-    upload_window_free(&u->window);
+    stop_sending(u);
     http_body_resume(u->req);
 }
 
-/* --- SEALING -------------------------------------------------------------------------------- */
+/* --- SENDING and SEALING -------------------------------------------------------------------- */
 
-static void on_sealed(void *arg, int status)
+static unsigned number_of(const struct line *line)
 {
-    struct upload *u = arg;
-    uint64_t now = loop_now_ms(u->role->loop);
-    json_auto_t *shown = reply_json(u, status, 202);
-    bool complete = strcmp(json_str_or(shown, "state", ""), "complete") == 0;
-    int64_t checked = json_int(shown, "bytes_checked", u->checked);
-    bool moves = checked != u->checked || json_bool(shown, "queue_moves", false);
-    u->progress_ms = moves ? now : u->progress_ms;
-    u->checked = checked;
-    if (complete) {
-        if (u->req != NULL) {
-            http_reply(u->req, 204, NULL, NULL, 0);
-        }
-        finish(u);
-    } else if (status == 202 && now - u->progress_ms < body_wait_ms(u)) {
+    return (unsigned)(line - line->upload->lines);
+}
+
+/* A host asks for the body of a piece when it has admitted that. */
+static void on_invited(void *arg)
+{
+    struct line *line = arg;
+    sender_admitted(line->upload->sender, number_of(line));
+}
+
+static void on_answered(void *arg, int status)
+{
+    struct line *line = arg;
+    struct upload *u = line->upload;
+    http_kept_free(u->reply);
+    u->reply = http_caller_take(line->caller);
+    json_auto_t *answer = json_of(u->reply);
+    if (u->state == SEALING && status == 202) {
         upload_notes_remove(u->role, u->grant); /* the hosts finish it without this cache */
-        timer_start(&u->timer, backoff_next(&u->poll_ms, FIRST_POLL_MS, POLL_MS));
-    } else {
-        take_outcome(u, OUTCOME_UNKNOWN);
-        fail(u);
     }
+    sender_answered(u->sender, number_of(line), status, answer);
 }
 
-static void call_seal(struct upload *u)
-{
-    char rest[128];
-    (void)snprintf(rest, sizeof(rest), "/seal?size=%lld&digest=%s", (long long)u->stored,
-                   u->digest_hex);
-    call(u, "POST", rest, "", (struct http_call){.wait_ms = body_wait_ms(u), .cb = on_sealed});
-}
-
-static void seal(struct upload *u)
-{
-    u->state = SEALING;
-    u->progress_ms = loop_now_ms(u->role->loop);
-    upload_window_free(&u->window);
-    call_seal(u);
-}
-
-/* --- SENDING -------------------------------------------------------------------------------- */
-
-static void put_piece(void *arg, struct http_caller *caller, const char *fields, struct http_call c)
+static void carry(void *arg, const struct sender_call *c)
 {
     struct upload *u = arg;
-    http_caller_cancel(u->caller); /* a renewal */
-    u->has_pieces_out = true;
-    c.wait_ms = body_wait_ms(u);
-    call_with(u, caller, "PUT", "", fields, c);
+    struct line *line = &u->lines[c->line];
+    buf_auto_t more = {0};
+    (void)buf_printf(&more, "%s", c->is_awaited ? "Expect: 100-continue\r\n" : "");
+    for (size_t i = 0; i < c->header_count; i++) {
+        (void)buf_printf(&more, "%s\r\n", c->headers[i]);
+    }
+    u->state = c->kind == SENDER_SEAL ? SEALING : u->state;
+    call_with(u, line->caller, c->method, c->rest, tsr_need(more.failed ? NULL : more.data),
+              (struct http_call){.body = c->body,
+                                 .size = c->size,
+                                 .wait_ms = c->kind == SENDER_RENEWAL ? 0 : body_wait_ms(u),
+                                 .cb = on_answered,
+                                 .on_invited = c->is_awaited ? on_invited : NULL,
+                                 .arg = line});
 }
 
-static void on_piece_failed(void *arg, struct http_kept_reply *reply)
+static const struct link_meter *link_of(void *arg)
 {
     struct upload *u = arg;
-    u->reply = reply;
-    u->outcome = reply != NULL ? OUTCOME_REPLY : OUTCOME_SILENT;
-    fail(u);
+    return http_caller_link(u->lines[0].caller);
 }
 
-static void end_sending(struct upload *u)
-{
-    u->stored = upload_window_result(u->window, u->digest_hex);
-    if (u->stored > 0) {
-        seal(u);
-    } else {
-        u->outcome = OUTCOME_EMPTY;
-        end_stream(u);
-    }
-}
-
-static void on_window_moved(void *arg)
+static void on_moved(void *arg)
 {
     struct upload *u = arg;
-    if (upload_window_is_done(u->window)) {
-        end_sending(u);
-        return;
-    }
-    if (u->has_pieces_out && upload_window_is_idle(u->window)) {
-        u->has_pieces_out = false;
-        timer_start(&u->timer, RENEW_MS);
-    }
-    if (!u->ended && upload_window_is_full(u->window)) {
+    if (!u->ended && sender_is_full(u->sender)) {
         http_body_pause(u->req);
     } else if (!u->ended) {
         http_body_resume(u->req);
     }
 }
 
-/* If no host answers, the next piece will wait for one. */
-static void on_renewed(void *arg, int status)
+static void on_sent(void *arg, enum sender_outcome outcome)
 {
+    static const enum outcome failures[] = {[SENDER_EMPTY] = OUTCOME_EMPTY,
+                                            [SENDER_REFUSED] = OUTCOME_REPLY,
+                                            [SENDER_SILENT] = OUTCOME_SILENT,
+                                            [SENDER_UNKNOWN] = OUTCOME_UNKNOWN};
     struct upload *u = arg;
-    if (status >= 400 && status < 500) {
-        take_outcome(u, OUTCOME_SILENT);
+    if (outcome != SENDER_ACTIVE) {
+        u->outcome = failures[outcome];
         fail(u);
-    } else {
-        timer_start(&u->timer, RENEW_MS);
+        return;
     }
-}
-
-static void on_timer(struct timer *timer)
-{
-    struct upload *u = container_of(timer, struct upload, timer);
-    if (u->state == SEALING) {
-        call_seal(u);
-    } else {
-        upload_window_give_back(u->window); /* its client is slow, so others can use that better */
-        call(u, "POST", "/renew", "", (struct http_call){.cb = on_renewed});
+    if (u->req != NULL) {
+        http_reply(u->req, 204, NULL, NULL, 0);
     }
+    finish(u);
 }
 
 static void on_body(struct http_req *req, int status, const char *data, size_t size)
@@ -367,7 +331,7 @@ static void on_body(struct http_req *req, int status, const char *data, size_t s
         u->outcome = OUTCOME_BAD_BODY;
         end_stream(u);
     } else if (u->state == SENDING) {
-        upload_window_append(u->window, data, size);
+        sender_append(u->sender, data, size);
     } else if (u->state == DROPPING && u->ended) {
         end_stream(u);
     }
@@ -389,22 +353,23 @@ static void on_abort(struct http_req *req)
 
 /* --- BEGINNING ------------------------------------------------------------------------------ */
 
-static void begin_sending(struct upload *u, size_t piece_bytes, bool sends_records)
+static void begin_sending(struct upload *u, const json_t *begun)
 {
-    const struct upload_window_options options = {.loop = u->role->loop,
-                                                  .encoder_pool = u->role->encoder_pool,
-                                                  .caller = u->caller,
-                                                  .borrowed = &u->role->uploads.borrowed,
-                                                  .image = u->image,
-                                                  .piece_bytes = piece_bytes,
-                                                  .sends_records = sends_records,
-                                                  .put = put_piece,
-                                                  .moved = on_window_moved,
-                                                  .failed = on_piece_failed,
-                                                  .arg = u};
+    const struct sender_options options = {.loop = u->role->loop,
+                                           .encoder_pool = u->role->encoder_pool,
+                                           .borrowed = &u->role->uploads.borrowed,
+                                           .renew_ms = RENEW_MS,
+                                           .check_wait_ms = body_wait_ms(u),
+                                           .call = carry,
+                                           .link = link_of,
+                                           .moved = on_moved,
+                                           .ended = on_sent,
+                                           .arg = u};
+    for (size_t i = 0; i < array_len(u->lines); i++) {
+        u->lines[i] = (struct line){.upload = u, .caller = http_caller_beside(u->caller)};
+    }
     u->state = SENDING;
-    u->window = upload_window_new(&options);
-    timer_start(&u->timer, RENEW_MS);
+    u->sender = sender_new(&options, begun);
     http_body_stream(u->req, on_body);
 }
 
@@ -412,14 +377,13 @@ static void on_begun(void *arg, int status)
 {
     struct upload *u = arg;
     unsigned sent = http_caller_sent(u->caller);
-    json_auto_t *result = reply_json(u, status, 201);
-    int64_t bytes = json_int(result, "piece_bytes", 0);
-    u->repeats = json_bool(result, "repeats", false);
-    if (u->req != NULL && bytes > 0 && bytes <= IMAGE_STREAM_PIECE_BYTES) {
-        begin_sending(u, (size_t)bytes, json_bool(result, "accepts_records", false));
+    take_outcome(u, OUTCOME_SILENT);
+    json_auto_t *begun = status == 201 ? json_of(u->reply) : NULL;
+    u->repeats = json_bool(begun, "repeats", false);
+    if (u->req != NULL && sender_understands(begun)) {
+        begin_sending(u, begun);
         return;
     }
-    take_outcome(u, OUTCOME_SILENT);
     u->outcome = status != 0 && status < 500 ? OUTCOME_PASS : u->outcome;
     if (sent == 0 || (sent == 1 && status >= 300 && status < 500)) { /* nothing has begun */
         answer(u);
@@ -507,7 +471,6 @@ static struct upload *upload_new(struct cache_role *r, const char *grant, const 
     (void)str_copy(u->grant, sizeof(u->grant), grant);
     (void)buf_printf(&u->fields, "X-Tessera-Grant: %s\r\n", grant);
     list_insert_before(&r->uploads.list, &u->link);
-    timer_init(&u->timer, r->loop, on_timer);
     return u;
 }
 

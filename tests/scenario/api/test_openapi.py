@@ -200,7 +200,8 @@ def images(api):
 def streams(api):
     described, api.words["image"] = api.words["image"], api.client.create("streamed").json()["id"]
     grant = {"X-Tessera-Grant": "01" * 32}
-    api("startStream", headers=grant, length=4)
+    api("startStream", headers=grant, length=4, attended="true")
+    api("renewStream", headers=grant, token=False, piece=0, size=4)
     api("renewStream", headers=grant, token=False)
     piece = api("putStreamPiece", b"data", {**grant, "X-Tessera-Piece": "0"}, token=False)
     api("sealStream", headers=grant, token=False, size=4, digest=hashlib.sha256(bytes.fromhex(piece["sha256"])).hexdigest())

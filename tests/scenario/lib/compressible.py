@@ -36,11 +36,15 @@ def store(host, data):
     return image, data
 
 
+def login_of(host):
+    """The environment of a command that reaches @host over the network."""
+    return {"OS_AUTH_URL": f"https://127.0.0.1:{host.ports[0]}/identity/v3", "OS_USERNAME": "admin", "OS_PASSWORD": PASSWORD, "OS_PROJECT_NAME": "admin",
+            "OS_USER_DOMAIN_NAME": "Default", "OS_PROJECT_DOMAIN_NAME": "Default", "OS_CACERT": host.data / "certs/ca.pem", "HOME": host.site.dir}
+
+
 def remote(host, programs, *words):
-    """Runs a command that reaches @host over the network, and returns its output."""
-    login = {"OS_AUTH_URL": f"https://127.0.0.1:{host.ports[0]}/identity/v3", "OS_USERNAME": "admin", "OS_PASSWORD": PASSWORD, "OS_PROJECT_NAME": "admin",
-             "OS_USER_DOMAIN_NAME": "Default", "OS_PROJECT_DOMAIN_NAME": "Default", "OS_CACERT": host.data / "certs/ca.pem", "HOME": host.site.dir}
-    return subprocess.run([os.path.join(programs, "tessera"), *words], env=login, stdout=subprocess.PIPE, timeout=120, check=True).stdout
+    """Runs such a command, and returns its output."""
+    return subprocess.run([os.path.join(programs, "tessera"), *words], env=login_of(host), stdout=subprocess.PIPE, timeout=120, check=True).stdout
 
 
 def token_of(host):

@@ -1,31 +1,26 @@
 /* A stream of unknown size grows with each piece, and hosts refuse a piece that would leave a gap.
- * So a piece leaves only when a host has admitted the one before it. A host shows that by asking
- * for the body with 100 Continue, or by storing the piece. The admission is in the cluster's log,
- * so it holds even if that host dies. From then on, pieces may be repeated and stored in any order.
- */
-#include "daemon/cache/upload_window.h"
+ * So a piece leaves only when a host has admitted the one before it. The owner reports that, or the
+ * host shows it by storing the piece. The admission is in the cluster's log, so it holds even if
+ * that host dies. From then on, pieces may be repeated and stored in any order. */
+#include "sender/upload_window.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "daemon/cache/upload_piece.h"
+#include "sender/upload_piece.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/digest.h"
 #include "tessera/base/id.h"
-#include "tessera/base/json.h"
-#include "tessera/base/log.h"
 #include "tessera/base/need.h"
-#include "tessera/base/scoped.h"
 #include "tessera/model/piece_records.h"
 
 enum { AHEAD_MAX = 8 }; /* how far later pieces may get ahead of one that is not stored */
 
 /* Sends one piece after the other. */
-struct sender {
-    struct upload_window *window;
-    struct http_caller *caller;
+struct line {
     struct upload_piece *piece; /* NULL: it has no memory. All but the first borrow theirs. */
-    bool busy;
+    bool busy, as_records;
     uint32_t number;
 };
 
@@ -39,7 +34,7 @@ struct upload_window {
     struct upload_piece *filling;
     bool ended;
     int64_t size;
-    struct sender senders[UPLOAD_WINDOW_PIECES];
+    struct line lines[SENDER_PIECES];
     /* Counts of pieces from the first one on: stored <= admitted <= sent <= admitted + 1. */
     uint32_t stored, admitted, sent;
     struct receipt receipts[AHEAD_MAX]; /* of later pieces, by their number modulo AHEAD_MAX */
@@ -58,22 +53,22 @@ static struct upload_piece *new_piece(struct upload_window *w)
 static unsigned count_with_memory(const struct upload_window *w)
 {
     unsigned count = 0;
-    for (size_t i = 0; i < array_len(w->senders); i++) {
-        count += w->senders[i].piece != NULL;
+    for (size_t i = 0; i < array_len(w->lines); i++) {
+        count += w->lines[i].piece != NULL;
     }
     return count;
 }
 
 static bool may_borrow(const struct upload_window *w)
 {
-    return *w->o.borrowed < UPLOAD_WINDOW_BUDGET;
+    return *w->o.borrowed < SENDER_BUDGET;
 }
 
-/* NULL: the next piece must wait. The senders that have memory come first in the array. */
-static struct sender *find_sender(struct upload_window *w)
+/* NULL: the next piece must wait. The lines that have memory come first in the array. */
+static struct line *find_line(struct upload_window *w)
 {
-    for (size_t i = 0; i < array_len(w->senders); i++) {
-        struct sender *s = &w->senders[i];
+    for (size_t i = 0; i < array_len(w->lines); i++) {
+        struct line *s = &w->lines[i];
         if (s->piece == NULL && may_borrow(w)) {
             s->piece = new_piece(w);
             ++*w->o.borrowed;
@@ -87,9 +82,9 @@ static struct sender *find_sender(struct upload_window *w)
 
 static void free_borrowed(struct upload_window *w)
 {
-    for (size_t i = 1; i < array_len(w->senders); i++) {
-        *w->o.borrowed -= w->senders[i].piece != NULL;
-        upload_piece_free(&w->senders[i].piece);
+    for (size_t i = 1; i < array_len(w->lines); i++) {
+        *w->o.borrowed -= w->lines[i].piece != NULL;
+        upload_piece_free(&w->lines[i].piece);
     }
 }
 
@@ -101,27 +96,14 @@ void upload_window_give_back(struct upload_window *w)
 
 /* --- one piece ------------------------------------------------------------------------------ */
 
-static void send_piece(struct sender *s);
-
-static void note_admitted(const struct sender *s)
+static void note_admitted(struct upload_window *w, const struct line *s)
 {
-    struct upload_window *w = s->window;
     w->admitted = s->number == w->admitted ? s->number + 1 : w->admitted;
 }
 
-static void on_invited(void *arg)
+static bool read_receipt(const json_t *answer, struct receipt *out)
 {
-    struct sender *s = arg;
-    note_admitted(s);
-    advance(s->window);
-}
-
-static bool read_receipt(const struct http_kept_reply *reply, struct receipt *out)
-{
-    size_t size = 0;
-    const char *body = http_kept_body(reply, &size);
-    json_auto_t *result = json_parse(body, size);
-    const char *hex = json_str_or(result, "sha256", "");
+    const char *hex = json_str_or(answer, "sha256", "");
     out->came = hex_decode(hex, strlen(hex), out->sha256, sizeof(out->sha256)) == 0;
     return out->came;
 }
@@ -134,56 +116,66 @@ static void digest_receipts(struct upload_window *w)
     }
 }
 
-static void on_answer(void *arg, int status)
-{
-    struct sender *s = arg;
-    struct upload_window *w = s->window;
-    struct http_kept_reply *reply = http_caller_take(s->caller);
-    if (status != 200) {
-        w->o.failed(w->o.arg, reply);
-        return;
-    }
-    bool understood = read_receipt(reply, &w->receipts[s->number % AHEAD_MAX]);
-    http_kept_free(reply);
-    if (!understood) {
-        w->o.failed(w->o.arg, NULL);
-        return;
-    }
-    note_admitted(s);
-    digest_receipts(w);
-    upload_piece_clear(s->piece);
-    s->busy = false;
-    advance(w);
-}
-
 static bool has_more(const struct upload_window *w)
 {
     return upload_piece_plain(w->filling)->size > 0;
 }
 
-/* Waiting for 100 Continue costs a round trip, which pays only if another piece can follow. */
+/* Waiting for the admission costs a round trip, which pays only if another piece can follow. */
 static bool next_can_follow(const struct upload_window *w)
 {
     return (!w->ended || has_more(w)) && (count_with_memory(w) > 1 || may_borrow(w));
 }
 
-static void send_piece(struct sender *s)
+static void send_piece(struct upload_window *w, struct line *s)
 {
-    struct upload_window *w = s->window;
     const struct buf *plain = upload_piece_plain(s->piece);
     const struct buf *records = w->o.sends_records ? upload_piece_records(s->piece) : NULL;
     const struct buf *body = records != NULL ? records : plain;
-    struct http_call call = {.body = body->data, .size = body->size, .cb = on_answer, .arg = s};
-    buf_auto_t fields = {0};
-    (void)buf_printf(&fields, "X-Tessera-Piece: %u\r\n", s->number);
+    struct sender_call call = {.kind = SENDER_PIECE,
+                               .line = (unsigned)(s - w->lines),
+                               .method = "PUT",
+                               .body = body->data,
+                               .size = body->size,
+                               .number = s->number,
+                               .plain_size = plain->size,
+                               .is_awaited = next_can_follow(w)};
+    (void)snprintf(call.headers[call.header_count++], sizeof(call.headers[0]),
+                   "X-Tessera-Piece: %u", s->number);
     if (records != NULL) {
-        (void)buf_printf(&fields, PIECE_RECORDS_HEADER "%zu\r\n", plain->size);
+        (void)snprintf(call.headers[call.header_count++], sizeof(call.headers[0]),
+                       PIECE_RECORDS_HEADER "%zu", plain->size);
     }
-    if (next_can_follow(w)) {
-        (void)buf_append_str(&fields, "Expect: 100-continue\r\n");
-        call.on_invited = on_invited;
+    s->as_records = records != NULL;
+    w->o.put(w->o.arg, &call);
+}
+
+void upload_window_admitted(struct upload_window *w, unsigned line)
+{
+    note_admitted(w, &w->lines[line]);
+    advance(w);
+}
+
+/* A proxy may drop the header that announces records. A refusal for another reason will just be
+ * repeated. */
+bool upload_window_answered(struct upload_window *w, unsigned line, int status,
+                            const json_t *answer)
+{
+    struct line *s = &w->lines[line];
+    if (status == 400 && s->as_records) {
+        w->o.sends_records = false;
+        send_piece(w, s);
+        return true;
     }
-    w->o.put(w->o.arg, s->caller, tsr_need(fields.failed ? NULL : fields.data), call);
+    if (status != 200 || !read_receipt(answer, &w->receipts[s->number % AHEAD_MAX])) {
+        return false;
+    }
+    note_admitted(w, s);
+    digest_receipts(w);
+    upload_piece_clear(s->piece);
+    s->busy = false;
+    advance(w);
+    return true;
 }
 
 /* --- all pieces ----------------------------------------------------------------------------- */
@@ -192,9 +184,9 @@ static void send_piece(struct sender *s)
  * waits until that has shown how fast the link is. */
 static bool encode_next(struct upload_window *w)
 {
-    const struct link_meter *link = http_caller_link(w->senders[0].caller);
-    double allowance = w->o.sends_records ? piece_records_allowance(link, count_with_memory(w)) : 0;
-    return (upload_window_is_idle(w) || w->stored > 0 || link_meter_knows(link)) &&
+    const struct link_meter *link = w->o.sends_records ? w->o.link(w->o.arg) : NULL;
+    double allowance = link != NULL ? piece_records_allowance(link, count_with_memory(w)) : 0;
+    return (link == NULL || upload_window_is_idle(w) || w->stored > 0 || link_meter_knows(link)) &&
            upload_piece_encode(w->filling, allowance, w->ended);
 }
 
@@ -203,7 +195,7 @@ static void advance(void *arg)
     struct upload_window *w = arg;
     bool may_leave =
         has_more(w) && encode_next(w) && w->admitted == w->sent && w->sent - w->stored < AHEAD_MAX;
-    struct sender *s = may_leave ? find_sender(w) : NULL;
+    struct line *s = may_leave ? find_line(w) : NULL;
     if (s != NULL) {
         struct upload_piece *empty = s->piece;
         s->piece = w->filling;
@@ -211,7 +203,7 @@ static void advance(void *arg)
         s->busy = true;
         w->filling = empty;
         upload_piece_pass_surplus(s->piece, w->filling);
-        send_piece(s);
+        send_piece(w, s);
     }
     w->o.moved(w->o.arg);
 }
@@ -254,10 +246,7 @@ struct upload_window *upload_window_new(const struct upload_window_options *opti
     w->o = *options;
     w->digest = tsr_need(digest_new(DIGEST_SHA256));
     w->filling = new_piece(w);
-    for (size_t i = 0; i < array_len(w->senders); i++) {
-        w->senders[i] = (struct sender){.window = w, .caller = http_caller_beside(options->caller)};
-    }
-    w->senders[0].piece = new_piece(w);
+    w->lines[0].piece = new_piece(w);
     return w;
 }
 
@@ -268,11 +257,8 @@ void upload_window_free(struct upload_window **handle)
     if (w == NULL) {
         return;
     }
-    for (size_t i = 0; i < array_len(w->senders); i++) {
-        http_caller_free(w->senders[i].caller);
-    }
     free_borrowed(w);
-    upload_piece_free(&w->senders[0].piece);
+    upload_piece_free(&w->lines[0].piece);
     upload_piece_free(&w->filling);
     digest_free(w->digest);
     free(w);

@@ -1,13 +1,13 @@
-#include "daemon/cache/upload_piece.h"
+#include "sender/upload_piece.h"
 
 #include <stdlib.h>
 
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
 #include "tessera/model/piece_records.h"
+#include "tessera/sender.h"
 #include "tessera/sys/clock.h"
 
-enum { SURPLUS_BYTES = 1 << 20 };            /* more than one read from the client brings */
 enum { STEP_BYTES = 16 * PIECE_RECORD_MAX }; /* then other uploads have their turn in the pool */
 
 struct upload_piece {
@@ -99,7 +99,7 @@ struct upload_piece *upload_piece_new(struct loop *loop, struct pool *pool, size
                                .cb = cb,
                                .arg = arg,
                                .work = {.loop = loop, .run = encode, .done = on_encoded}};
-    if (buf_reserve(&p->plain, bytes + SURPLUS_BYTES) != 0) {
+    if (buf_reserve(&p->plain, bytes + SENDER_APPEND_MAX) != 0) {
         tsr_out_of_memory();
     }
     return p;

@@ -1,33 +1,26 @@
-/* The pieces of one upload that a cache has in memory. One fills while up to three are on their
+/* The pieces of one upload that its sender has in memory. One fills while up to three are on their
  * way, and each of those is kept until a host answers that it is stored.
  *
  * A host needs several round trips and disk syncs for a piece, so a link that carries one at a time
  * is mostly idle. But a cache lives beside guests. So each upload has memory for the piece that
  * fills and for one that is sent, and borrows the rest from a budget that all uploads share.
  * Thread: the loop's. */
-#ifndef DAEMON_CACHE_UPLOAD_WINDOW_H
-#define DAEMON_CACHE_UPLOAD_WINDOW_H
+#ifndef SENDER_UPLOAD_WINDOW_H
+#define SENDER_UPLOAD_WINDOW_H
 
-#include "tessera/http/caller.h"
+#include "tessera/sender.h"
 
-enum { UPLOAD_WINDOW_PIECES = 3 }; /* that one upload has on their way */
-enum { UPLOAD_WINDOW_BUDGET = 4 }; /* pieces that all uploads together may borrow */
-
+/* As sender_options. */
 struct upload_window_options {
     struct loop *loop;
     struct pool *encoder_pool;
-    struct http_caller *caller; /* the pieces go to its servers */
-    unsigned *borrowed;         /* how much of the budget is in use */
-    const char *image;          /* for the log */
+    unsigned *borrowed;
     size_t piece_bytes;
     bool sends_records; /* pieces may travel compressed */
-    /* Gives @call its head, which has the header lines @fields, and starts it with @caller. */
-    void (*put)(void *arg, struct http_caller *caller, const char *fields, struct http_call call);
+    void (*put)(void *arg, const struct sender_call *call);
+    const struct link_meter *(*link)(void *arg);
     /* The answers below may have changed. It may free the window if that is done. */
     void (*moved)(void *arg);
-    /* A piece cannot be stored. It owns @reply, which is NULL if no host has answered, and must
-     * free the window. */
-    void (*failed)(void *arg, struct http_kept_reply *reply);
     void *arg;
 };
 
@@ -36,9 +29,12 @@ struct upload_window *upload_window_new(const struct upload_window_options *opti
 /* No callback comes afterwards. Clears *@handle, which may be NULL. */
 void upload_window_free(struct upload_window **handle);
 
-/* Takes one read from the client, or the end of the data if @size is 0, and calls `moved`. The
- * window must not be full. */
+/* As sender_append. It calls `moved`. */
 void upload_window_append(struct upload_window *w, const void *data, size_t size);
+void upload_window_admitted(struct upload_window *w, unsigned line);
+/* False: the piece cannot be stored, and no callback was made. */
+bool upload_window_answered(struct upload_window *w, unsigned line, int status,
+                            const json_t *answer);
 bool upload_window_is_full(const struct upload_window *w);
 /* Whether no piece is on its way. */
 bool upload_window_is_idle(const struct upload_window *w);

@@ -1,8 +1,8 @@
 /* One piece of an upload in memory. While it fills, a pool encodes it as records
  * (model/piece_records.h). The plain bytes stay, because a host may refuse the records.
  * Thread: the loop's. */
-#ifndef DAEMON_CACHE_UPLOAD_PIECE_H
-#define DAEMON_CACHE_UPLOAD_PIECE_H
+#ifndef SENDER_UPLOAD_PIECE_H
+#define SENDER_UPLOAD_PIECE_H
 
 #include "tessera/base/buf.h"
 #include "tessera/sys/loop.h"
@@ -14,7 +14,7 @@ struct upload_piece *upload_piece_new(struct loop *loop, struct pool *pool, size
 /* No callback comes afterwards. Clears *@handle, which may be NULL. */
 void upload_piece_free(struct upload_piece **handle);
 
-/* Takes one read from the client, even if only a part of that fits. The piece must not be full. */
+/* Takes up to SENDER_APPEND_MAX bytes, even if only a part fits. The piece must not be full. */
 void upload_piece_append(struct upload_piece *p, const void *data, size_t size);
 bool upload_piece_is_full(const struct upload_piece *p);
 /* Lets the pool encode what has come, within the encoder's @allowance. @ended: no more will come.

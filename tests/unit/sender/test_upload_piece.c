@@ -1,8 +1,8 @@
-/* A cache encodes a piece while it fills, and a host's decoder gets the same bytes back. */
+/* A sender encodes a piece while it fills, and a host's decoder gets the same bytes back. */
 #include "test.h"
 
 #include "../chunk/virtual.h"
-#include "daemon/cache/upload_piece.h"
+#include "sender/upload_piece.h"
 #include "tessera/base/scoped.h"
 #include "tessera/model/piece_records.h"
 

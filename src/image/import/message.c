@@ -47,6 +47,19 @@ static bool is_structured(const struct buf *head)
     return at < head->size && strchr("{[<", head->data[at]) != NULL;
 }
 
+/* With escape codes for colours, or in an encoding such as GBK. A few bytes of any kind can lack
+ * control characters, so the text must also begin or end as one does. */
+static bool is_unusual_text(const struct buf *head)
+{
+    for (size_t at = 0; at < head->size; at++) {
+        const uint8_t *byte = (const uint8_t *)head->data + at;
+        if (*byte < 0x80 && *byte != '\033' && !inspect_is_text(byte, 1)) {
+            return false;
+        }
+    }
+    return is_structured(head) || head->data[head->size - 1] == '\n';
+}
+
 const char *import_message_name(const struct buf *head, uint64_t size)
 {
     const uint8_t *data = (const uint8_t *)head->data;
@@ -54,7 +67,8 @@ const char *import_message_name(const struct buf *head, uint64_t size)
         return NULL;
     }
     if (!inspect_is_text(data, head->size)) {
-        return size <= PROSE_MAX && is_utf16_text(data, head->size) ? DATA_TYPE_TEXT.name : NULL;
+        bool is_text = is_utf16_text(data, head->size) || is_unusual_text(head);
+        return size <= PROSE_MAX && is_text ? DATA_TYPE_TEXT.name : NULL;
     }
     struct data_type type = inspect_other_type(data, head->size);
     if (type.kind != DATA_UNREMARKABLE) { /* a PDF or an archive may consist of letters, too */

@@ -16,6 +16,9 @@ TEXTS = {
     "lfs": b"version https://git-lfs.github.com/spec/v1\noid sha256:" + b"4d7a" * 16 + b"\nsize 2147483648\n",
     "marked": '\ufeff{"error": 1}'.encode(),
     "utf-16": '{"error": "expired"}'.encode("utf-16"),
+    "coloured": b"\x1b[31mError:\x1b[0m this build has expired\n",
+    "gbk": "文件不存在或已被删除\r\n".encode("gbk"),
+    "shift-jis": '{"error": "ファイルが見つかりません"}'.encode("shift-jis"),
     "long-list": json.dumps([{"name": f"image-{n}"} for n in range(70000)]).encode(),
     "indented-list": b"\xef\xbb\xbf\r\n " + json.dumps([{"name": f"image-{n}"} for n in range(70000)]).encode(),
 }
@@ -23,6 +26,7 @@ OTHERS = {
     "pdf": b"%PDF-1.4\n1 0 obj\n<< >>\nendobj\n",
     "pattern": b"x" * (2 * lib.MIB),
     "installer": b"#!/bin/sh\n" + b"# a line\n" * 200 + random.Random(1).randbytes(9000),
+    "erased-flash": b"\xff" * 4096,
     "proxmox": b"VMA\0" + bytes(1000),
 }
 

@@ -165,7 +165,8 @@ async function useToken(token, about) {
     expires: about.left ? Date.now() + about.left : Date.parse(about.expires_at),
     restricted: !!about.application_credential?.restricted,
     ...factsOfToken(about),
-    admin: await isAdminToken(token, about),
+    // An administrator needs the page most while the hosts have trouble. If they refuse the status, it asks again.
+    admin: await optional(isAdminToken(token, about), true),
   };
   throwIfStopped({ aborted: before !== logouts });
   if (session) {

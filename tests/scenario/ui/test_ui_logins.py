@@ -175,10 +175,20 @@ def logging_out(office):
     me.page.close()
 
 
+def administrator_without_answer(office):
+    me = Person(office.browser, office.cluster, office.results)
+    me.page.call("Network.enable")
+    me.page.call("Network.setBlockedURLs", urls=["*/v1/rights*"])
+    account = office.cluster.rc("admin")
+    me.log_in(account["OS_USERNAME"], account["OS_PASSWORD"])
+    me.check("an administrator gets to the health of hosts that do not tell the rights", me.page.sees("Health", 60))
+    me.page.close()
+
+
 def run(cluster, results):
     with lib.Client(cluster, "host1") as admin, browser.Browser() as b:
         office = Office(b, cluster, results, admin)
-        for story in (staying, leaving, token_of_another_project, another_user, logging_out):
+        for story in (staying, leaving, token_of_another_project, another_user, logging_out, administrator_without_answer):
             results.note(story.__name__)
             story(office)
 

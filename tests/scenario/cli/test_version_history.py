@@ -345,6 +345,7 @@ def renaming(site, results):
 def unknown_tokens(site, results):
     """A fixed token may be an administrator's, if the host does not say whose it is."""
     theirs = site.add("theirs", visibility="private")
+    site.build()
 
     class Proxy(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
@@ -365,6 +366,10 @@ def unknown_tokens(site, results):
         for host, proxy.rights in (("fails", (500, b"{}")), ("answers as 2.0.0 does", (200, b'{"admin": true}'))):
             says(results, f"a name selects no tenant's image if the host {host}",
                  shell.run("tessera image link theirs"), theirs, "its ID", code=3)
+        own = site.admin("tessera image upload app.qcow2 --name ours").strip()
+        cleanup = shell.run("tessera image delete --name ours --dry-run")
+        results.check("at a host of 2.0.0, it still selects an image of the token's own project",
+                      own in cleanup.stdout and "left out" not in cleanup.stderr, cleanup.stdout + cleanup.stderr)
         proxy.shutdown()
 
 

@@ -101,6 +101,7 @@ static const char *status_title(int status)
         {409, "Conflict"},
         {410, "Gone"},
         {411, "Length Required"},
+        {412, "Precondition Failed"},
         {413, "Request Entity Too Large"},
         {415, "Unsupported Media Type"},
         {416, "Requested Range Not Satisfiable"},

@@ -142,6 +142,8 @@ def routes(site, results):
     patch(host, image, tags=["a", "b"])
     results.equal("tags count in any order", patch(host, image, expecting(name="größe", tags=["b", "a"]), c="d"), 200)
     results.equal("a further tag counts", patch(host, image, expecting(tags=["a"]), c="e"), 412)
+    refused = host.call("DELETE", f"/v2/images/{image}", None, expecting(tags=[]))
+    results.equal("the refusal has the title of its status", refused.json()["error"]["title"], "Precondition Failed")
     for text in ("[]", "{", "null"):
         results.equal(f"the condition {text} is malformed", patch(host, image, {"X-Tessera-Expect": text}, c="e"), 400)
 

@@ -46,6 +46,7 @@ struct sending {
     struct carrier carriers[SENDER_LINES];
     unsigned busy, borrowed;
     bool feeds, closes;
+    uint64_t bytes_carried;
     struct link_meter link;
 
     pthread_mutex_t lock; /* for the rest, except the data of a block that is not handed over */
@@ -123,14 +124,20 @@ static void carry(void *arg, const struct sender_call *call)
     struct sending *t = arg;
     if (!t->closes) {
         t->carriers[call->line].call = *call;
+        t->bytes_carried += call->size;
         submit(&t->carriers[call->line], call->is_awaited);
     }
 }
 
+/* Each sender of a file compresses until it has measured the link itself. So that a thin disk costs
+ * no more as a stream, that goes on until the link has carried as much as one plain piece. */
 static const struct link_meter *link_of(void *arg)
 {
     struct sending *t = arg;
     t->link = stream_hosts_link(t->hosts);
+    if (t->bytes_carried < SENDER_PIECE_MAX && link_meter_is_fast(&t->link)) {
+        t->link = (struct link_meter){0};
+    }
     return t->s->conn->socket == NULL ? &t->link : NULL;
 }
 

@@ -1,16 +1,19 @@
 """A pipe, and a disk that is unpacked on its way, travel as a stream of acknowledged pieces."""
 import contextlib
 import hashlib
+import http.client
+import json
 import lzma
 import pathlib
 import random
 import re
 import signal
 import subprocess
+import sys
 
 import lib
 from lib import MIB, machines, privileges, releases, small_disks
-from lib.compressible import first_host, login_of, metric
+from lib.compressible import first_host, login_of, metric, token_of
 from lib.upload_command import TESSERA
 
 PIECE = 16 * MIB
@@ -93,6 +96,9 @@ def bytes_on_the_link(site, results):
                        ("an archive", lambda: run(host, packed, "--unpack", "--sha256", vendor))):
         sent = cost(what, send)
         results.check("and costs the link what the file does", sent <= 1.15 * as_file, f"{sent} against {as_file}")
+    late = NOISE * 4 + bytes(30 * MIB) + b"the same line\n" * MIB
+    sent = cost("a disk with text at its end", lambda: Piped(login_of(host), "--name", "late").end(late), late)
+    results.check("which is compressed on a fast link too", sent < 5 * MIB, sent)
     for size, streams in ((PIECE - 1, False), (PIECE, True), (2 * PIECE, True)):
         data = THIN[:size]
         sent = cost(f"a pipe of {size} bytes", lambda data=data: Piped(login_of(host), "--name", "d").end(data), data)
@@ -175,6 +181,24 @@ def quota(site, results):
         results.equal("and the killed run's image is gone", images(host), {outcome[1]: "active"})
 
 
+def ruled_login(site, results):
+    """Its rules are about the path of the PUT."""
+    host = first_host(site, **SETTINGS)
+    headers = {"X-Auth-Token": token_of(host), "Content-Type": "application/json"}
+    user = host.call("GET", "/identity/v3/users?name=admin").json()["users"][0]["id"]
+    rules = [{"service": "image", "method": method, "path": "/**"} for method in ("GET", "POST", "PUT")]
+    body = json.dumps({"application_credential": {"name": "ruled", "access_rules": rules}})
+    with contextlib.closing(http.client.HTTPSConnection(
+            "127.0.0.1", host.ports[0], context=lib.trusting(host.data / "certs/ca.pem"))) as connection:
+        connection.request("POST", f"/identity/v3/users/{user}/application_credentials", body, headers)
+        made = json.load(connection.getresponse())["application_credential"]
+    login = {key: login_of(host)[key] for key in ("OS_AUTH_URL", "OS_CACERT", "HOME")}
+    login.update(OS_AUTH_TYPE="v3applicationcredential", OS_APPLICATION_CREDENTIAL_ID=made["id"],
+                 OS_APPLICATION_CREDENTIAL_SECRET=made["secret"])
+    check_stored(results, "a login that may not open a stream uploads", host, Piped(login, "--name", "disk").end(THIN))
+    results.check("in one request", metric(host, "client_bytes_in_total") > len(THIN))
+
+
 def previous_release(site, results):
     host = first_host(site, releases.release(), **SETTINGS)
     outcome = Piped(login_of(host), "--name", "disk").end(THIN)
@@ -193,10 +217,13 @@ def full_disk(cluster, results):
             small_disks.leave(cluster, "host1", disks.mounted["host1"], 60)
             code, _, said = command.end(bytes(lib.Noise(1, 80 * MIB)))
             results.check("a full disk ends the stream", code == 3 and re.search("room.*HTTP 413", said), (code, said))
-            left = client.call("GET", "/v2/images").json()["images"], client.call("GET", "/v1/uploads").json()["uploads"]
-            results.equal("and nothing is left", left, ([], []))
+            left = [client.call("GET", path).json()[path[4:]] for path in ("/v2/images", "/v1/uploads")]
+            results.equal("and nothing is left", left, [[], []])
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("streams", bytes_on_the_link, failures, pauses, host_dies, quota, previous_release)
+    STORIES = (bytes_on_the_link, failures, pauses, host_dies, quota, ruled_login, previous_release)
+    if sys.argv[1:]:
+        raise SystemExit(machines.run("streams", *(story for story in STORIES if story.__name__ in sys.argv[1:])))
+    raise SystemExit(machines.run("streams", *STORIES)
                      | lib.run_test("streams on a full disk", full_disk, hosts=1))

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/verify.h"
 
 int manifest_row_read(struct chunks *c, const struct chunk_id *id, struct manifest_row *out)
 {
@@ -168,5 +169,38 @@ void chunk_lost_list(struct chunks *c, struct chunk_list *req)
     req->count = 0;
     if (list_begin(c, req)) {
         disk_step(&req->base, lost_run);
+    }
+}
+
+REQ_TYPE(any_lost)
+
+static int find_lost(struct chunks *c, struct chunk_any_lost *req)
+{
+    struct kv_txn *txn;
+    struct kv_val marker;
+    int rv = kv_begin(c->index, false, &txn);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = TSR_ENOENT;
+    for (size_t i = 0; i < req->id_count && rv == TSR_ENOENT; i++) {
+        rv = kv_get(c->index, txn, DB_LOST, kv_val_of(&req->ids[i], sizeof(req->ids[i])), &marker);
+    }
+    kv_abort(c->index, txn);
+    req->any = rv == 0;
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+static void any_lost_run(struct work *work)
+{
+    struct chunk_req *req = req_of(work);
+    req_finish(req, find_lost(req->chunks, any_lost_of(req)));
+}
+
+void chunk_any_lost(struct chunks *c, struct chunk_any_lost *req)
+{
+    req->any = false;
+    if (any_lost_begin(c, req)) {
+        disk_step(&req->base, any_lost_run);
     }
 }

@@ -20,12 +20,14 @@ void check_set_init(struct check_set *s)
     map_init(&s->by_id);
     list_init(&s->due);
     list_init(&s->later);
+    s->due_count = 0;
 }
 
 static void drop(struct check_set *s, struct check *check)
 {
     map_del(&s->by_id, check->id.bytes, sizeof check->id.bytes);
     list_remove(&check->node);
+    s->due_count -= check->due_ms == 0;
     free(check);
 }
 
@@ -48,6 +50,7 @@ static int add(struct check_set *s, const struct chunk_id *id, uint64_t due_ms)
     check->id = *id;
     check->due_ms = due_ms;
     list_push(due_ms == 0 ? &s->due : &s->later, &check->node);
+    s->due_count += due_ms == 0;
     return 0;
 }
 
@@ -61,6 +64,7 @@ int check_set_add(struct check_set *s, const struct chunk_id *id)
         check->due_ms = 0;
         list_remove(&check->node);
         list_push(&s->due, &check->node);
+        s->due_count++;
     }
     return 0;
 }

@@ -13,6 +13,7 @@
 struct check_set {
     struct map by_id;
     struct list due, later; /* later: in order of time */
+    size_t due_count;       /* of the first list */
 };
 
 void check_set_init(struct check_set *s);

@@ -25,6 +25,7 @@
 enum {
     READ_TIMEOUT_MS = 60 * 1000,
     READ_COUNTS_MS = 60 * 1000, /* after that, a drop that was delayed needs another reading */
+    CHECKS_WAITING_MAX = 16,
 };
 
 /* The reading of one manifest by one host that keeps it. */
@@ -249,9 +250,11 @@ static void ask(struct keeper_lane *lane, struct reading *reading)
     peer_call_start(r->ctx->peers, &lane->call);
 }
 
+/* Drops are made one at a time, in the order of the checks. Small images are read faster than that,
+ * so a lane waits while many checks are due. Otherwise its readings would expire in their queue. */
 static void read_next(struct keeper_lane *lane)
 {
-    while (!lane->busy && !lane->pausing &&
+    while (!lane->busy && !lane->pausing && lane->r->checks.due_count < CHECKS_WAITING_MAX &&
            check_set_next(&lane->order, replicator_now(lane->r), &lane->id)) {
         struct reading *reading = reading_of(lane);
         if (reading != NULL) {
@@ -407,6 +410,13 @@ void replicator_keepers_init(struct replicator *r)
         lane->r = r;
         check_set_init(&lane->order);
         timer_init(&lane->timer, r->ctx->loop, on_pause_over);
+    }
+}
+
+void replicator_keepers_resume(struct replicator *r)
+{
+    for (size_t i = 0; i < KEEPERS_READ; i++) {
+        read_next(&r->keepers.lanes[i]);
     }
 }
 

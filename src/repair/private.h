@@ -319,6 +319,8 @@ bool replicator_keeper_reads(struct replicator *r, struct meta_view *view,
 void replicator_keeper_expire(struct replicator *r, const struct chunk_id *id);
 /* The replica here is gone, or it is wanted again. */
 void replicator_keeper_forget(struct replicator *r, const struct chunk_id *id);
+/* Checks have left their queue, so the lanes that waited for that go on. */
+void replicator_keepers_resume(struct replicator *r);
 void replicator_keepers_init(struct replicator *r);
 void replicator_keepers_tick(struct replicator *r);
 void replicator_keepers_close(struct replicator *r);

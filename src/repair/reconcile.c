@@ -147,6 +147,7 @@ void replicator_check_slice(struct replicator *r)
     meta_view_close(view);
     replicator_end_useless(r);
     replicator_start_jobs(r);
+    replicator_keepers_resume(r);
     if (rv == 0) {
         replicator_step_soon(r);
     } else { /* a tick or a change continues; a pass checks what was taken */

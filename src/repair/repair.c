@@ -22,7 +22,6 @@
 #include "repair/wanted.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/log.h"
-#include "tessera/base/map.h"
 #include "tessera/chunk/disks.h"
 #include "tessera/chunk/packing.h"
 #include "tessera/chunk/quarantine.h"
@@ -321,24 +320,13 @@ static void start_asking(struct repair *r)
 
 /* The replica is recorded and here, and some chunk on this host is known to be lost. The replica is
  * only verified if that chunk is one of its own. */
-static void lost_cb(struct chunk_list *req, int status)
+static void lost_cb(struct chunk_any_lost *req, int status)
 {
     struct repair *r = req->arg;
-    struct map lost;
-    bool any = false;
-    map_init(&lost);
-    for (size_t i = 0; i < req->count && status == 0; i++) {
-        status = map_put(&lost, req->ids[i].bytes, 32, r);
-    }
-    for (uint32_t i = 0; i < r->manifest.count && !any && status == 0; i++) {
-        any = map_get(&lost, r->manifest.chunks[i].bytes, 32) != NULL;
-    }
-    map_free(&lost);
-    free(req->ids);
     if (stops(r, status)) {
         return;
     }
-    if (any) {
+    if (req->any) {
         start_asking(r);
     } else {
         end(r, 0);
@@ -360,8 +348,12 @@ static void manifest_cb(void *arg, int status, struct manifest *manifest, bool h
         return;
     }
     if (r->here && r->o.recorded) {
-        r->lost = (struct chunk_list){.loop = r->o.ctx->loop, .cb = lost_cb, .arg = r};
-        chunk_lost_list(r->o.ctx->chunks, &r->lost);
+        r->lost = (struct chunk_any_lost){.loop = r->o.ctx->loop,
+                                          .cb = lost_cb,
+                                          .arg = r,
+                                          .ids = r->manifest.chunks,
+                                          .id_count = r->manifest.count};
+        chunk_any_lost(r->o.ctx->chunks, &r->lost);
         return;
     }
     start_asking(r);

@@ -5,6 +5,7 @@
 #include "repair/repair.h"
 #include "tessera/base/digest_batch.h"
 #include "tessera/base/id_set.h"
+#include "tessera/chunk/verify.h"
 
 enum {
     LANES = 4,                    /* chunks under way at a time */
@@ -40,7 +41,7 @@ struct repair {
     struct manifest_fetch *finding;
     struct manifest manifest;
     struct chunk_manifest_has has;
-    struct chunk_list lost;
+    struct chunk_any_lost lost;
     struct chunk_have have;
     struct chunk_seal seal;
     struct chunk_session_end end;

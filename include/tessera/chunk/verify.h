@@ -45,6 +45,17 @@ uint64_t chunks_traffic(struct chunks *c);
  * come back. Any thread. */
 uint64_t chunks_losses(struct chunks *c);
 
+/* Finds out whether one of some chunks is known to be lost. It reads only the index, and costs the
+ * same however many other chunks are lost. */
+struct chunk_any_lost {
+    CHUNK_REQ_FIELDS(chunk_any_lost);
+    const struct chunk_id *ids;
+    size_t id_count;
+    /* out */
+    bool any;
+};
+void chunk_any_lost(struct chunks *c, struct chunk_any_lost *req);
+
 /* A few bytes that a service of this host keeps in the index under @name. They survive a restart.
  * TSR_ENOENT: there are none, or their number is not @size. Any thread that may read stores. */
 int chunk_memo_get(struct chunks *c, const char *name, void *out, size_t size);

@@ -128,6 +128,23 @@ static int list_lost(void)
     return list(chunk_lost_list, 0);
 }
 
+WAITING_CB(any_lost)
+
+static int any_lost(void)
+{
+    const struct chunk_id ids[] = {content_id(1), content_id(2)};
+    struct waiting waiting = {0};
+    struct chunk_any_lost req = {.loop = &e.v->loop,
+                                 .cb = waiting_any_lost,
+                                 .arg = &waiting,
+                                 .ids = ids,
+                                 .id_count = array_len(ids)};
+    chunk_any_lost(e.chunks, &req);
+    int rv = wait_for_end(e.v, &waiting);
+    check(!req.any);
+    return rv;
+}
+
 static int check_next(void)
 {
     struct chunk_check req = {0};
@@ -247,6 +264,7 @@ static void whoever_asks_is_told(void **state)
         {"drop", drop, 4},
         {"list_manifests", list_manifests, 4},
         {"list_lost", list_lost, 3},
+        {"any_lost", any_lost, 3},
         {"check_next", check_next, 4},
         {"pin", pin, 2},
         {"list_pins", list_pins, 3},

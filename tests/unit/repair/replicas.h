@@ -20,10 +20,12 @@ static struct {
     void (*before)(const char *command), (*after)(const char *command);
     void (*confirmed)(void); /* a linearizable read was answered */
     int64_t later_us;        /* added to the time of further entries */
+    uint64_t round_trip_ms;  /* of each command and each linearizable read */
 } w;
 
 struct proposal {
     struct work work;
+    struct timer timer;
     struct consensus_submit *req;
     struct consensus_read *read;
     struct fsm_command command;
@@ -90,6 +92,11 @@ static inline void proposal_done(struct work *work)
     free(p);
 }
 
+static inline void proposal_arrives(struct timer *timer)
+{
+    pool_submit(&w.c.v.pools[2].base, &container_of(timer, struct proposal, timer)->work);
+}
+
 static inline void propose(struct proposal of)
 {
     heap_pause(true); /* memory runs out in the product only */
@@ -98,7 +105,12 @@ static inline void propose(struct proposal of)
     assert_non_null(p);
     *p = of;
     p->work = (struct work){.loop = &w.c.v.loop, .run = proposal_run, .done = proposal_done};
-    pool_submit(&w.c.v.pools[2].base, &p->work);
+    timer_init(&p->timer, &w.c.v.loop, proposal_arrives);
+    if (w.round_trip_ms > 0) {
+        timer_start(&p->timer, w.round_trip_ms);
+    } else {
+        proposal_arrives(&p->timer);
+    }
 }
 
 void consensus_submit(struct consensus *consensus, struct consensus_submit *req)

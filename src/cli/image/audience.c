@@ -2,9 +2,9 @@
 
 #include <string.h>
 
+#include "cli/image/image_patch.h"
 #include "cli/image/versions.h"
 #include "cli/outcome.h"
-#include "cli/terminal/table.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/client/interrupt.h"
@@ -71,42 +71,14 @@ int audience_call(struct cli *cli, const json_t *version, const char *method, co
                          : outcome_for(cli, json_str_or(version, "id", ""), status, answer);
 }
 
-static json_t *members_of_shared(struct cli *cli, const char *id)
+int audience_set(struct cli *cli, const json_t *version, const char *key, const char *value)
 {
-    json_auto_t *image = tsr_need(json_pack("{s:s, s:s}", "id", id, "visibility", "shared"));
-    return audience_members(cli, image);
-}
-
-int audience_drop_surplus(struct cli *cli, const char *id, const char *model)
-{
-    json_auto_t *members = members_of_shared(cli, id);
-    json_auto_t *allowed =
-        json_object_size(members) > 0 ? members_of_shared(cli, model) : tsr_need(json_object());
-    if (members == NULL || allowed == NULL) {
-        (void)fprintf(stderr,
-                      "tessera: the version %s is shared now, but the members could not be read. "
-                      "Its former members, if there are any, still have access\n",
-                      id);
-        return CLI_FAILED;
-    }
-    int rv = CLI_OK;
-    for (void *at = json_object_iter(members); at != NULL && rv == CLI_OK;
-         at = json_object_iter_next(members, at)) {
-        const char *project = json_object_iter_key(at);
-        if (json_object_get(allowed, project) != NULL) {
-            continue;
-        }
-        char_auto_t *encoded = connection_encode(project), *shown = print_safe(project);
-        json_auto_t *path = tsr_need(json_sprintf("/v2/images/%.64s/members/%s", id, encoded));
-        json_auto_t *answer = NULL;
-        int status =
-            connection_try_checked(&cli->conn, "DELETE", json_string_value(path), NULL, &answer);
-        rv = outcome_for(cli, id, status, answer);
-        (void)fprintf(stderr,
-                      "tessera: project %s %s the version %s, of which it was a member before\n",
-                      shown, rv == CLI_OK ? "has lost" : "can still read", id);
-    }
-    return rv;
+    char path[128];
+    json_auto_t *patch = tsr_need(json_array());
+    json_auto_t *text = tsr_need(value != NULL ? json_string(value) : json_null());
+    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", json_str_or(version, "id", ""));
+    image_patch_add(patch, "add", key, text);
+    return audience_call(cli, version, "PATCH", path, patch);
 }
 
 /* Listed images that merely share a name, as Nova's backups do, are no versions of each other. But

@@ -35,7 +35,7 @@ int audience_change_others(struct cli *cli, const json_t *image, bool by_name,
  * failure. */
 int audience_call(struct cli *cli, const json_t *version, const char *method, const char *path,
                   const json_t *body);
-/* Removes those members of the shared image @id that the shared image @model lacks. */
-int audience_drop_surplus(struct cli *cli, const char *id, const char *model);
+/* The same for a patch of one field. */
+int audience_set(struct cli *cli, const json_t *version, const char *key, const char *value);
 
 #endif

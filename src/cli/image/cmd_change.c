@@ -8,6 +8,7 @@
 #include "cli/image/image_change.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
+#include "cli/image/narrowing.h"
 #include "cli/image/nova_values.h"
 #include "cli/image/project.h"
 #include "cli/image/version_notes.h"
@@ -76,16 +77,6 @@ static void tell_returned_members(struct cli *cli, const char *id)
     }
 }
 
-struct narrowing {
-    const json_t *image, *fields; /* the one that the user has named, and what it has got */
-};
-
-static bool is_wider(struct cli *cli, const json_t *version, const void *arg)
-{
-    (void)cli;
-    return audience_compare(version, ((const struct narrowing *)arg)->fields) > 0;
-}
-
 static bool is_narrower(struct cli *cli, const json_t *version, const void *fields)
 {
     (void)cli;
@@ -105,31 +96,12 @@ static bool is_left_behind(struct cli *cli, const json_t *version, const void *a
     return versions_state(version) != VERSIONS_LISTED;
 }
 
-static int set_field(struct cli *cli, const json_t *version, const json_t *fields, const char *key)
-{
-    char path[128];
-    json_auto_t *patch = tsr_need(json_array());
-    (void)snprintf(path, sizeof(path), "/v2/images/%.64s", json_str_or(version, "id", ""));
-    image_patch_add(patch, "add", key, json_object_get(fields, key));
-    return audience_call(cli, version, "PATCH", path, patch);
-}
-
-/* The dormant members of a version come alive when it is shared. */
-static int narrow(struct cli *cli, const json_t *version, const void *arg)
-{
-    const struct narrowing *n = arg;
-    int rv = set_field(cli, version, n->fields, "visibility");
-    return rv == CLI_OK && audience_is_members(n->fields)
-               ? audience_drop_surplus(cli, json_str_or(version, "id", ""),
-                                       json_str_or(n->image, "id", ""))
-               : rv;
-}
-
 /* The new owner needs the earlier versions for a rollback. */
 static int give_away(struct cli *cli, const json_t *version, const void *fields)
 {
-    return versions_state(version) == VERSIONS_EARLIER ? set_field(cli, version, fields, "owner")
-                                                       : AUDIENCE_STAYS;
+    return versions_state(version) == VERSIONS_EARLIER
+               ? audience_set(cli, version, "owner", json_str(fields, "owner"))
+               : AUDIENCE_STAYS;
 }
 
 static bool changes(const json_t *image, const json_t *fields, const char *key)
@@ -143,15 +115,11 @@ static int edit_other_versions(struct cli *cli, const json_t *image, const json_
 {
     const char *visibility = json_str(fields, "visibility");
     bool by_name = versions_by_name(cli->argv[0], image);
-    char open[64];
-    (void)snprintf(open, sizeof(open), "more open than %s", visibility != NULL ? visibility : "");
-    struct audience_change wider = {
-        .state = open, .holds = is_wider, .end = narrow, .arg = &(struct narrowing){image, fields}};
     struct audience_change closed = {.state = "closed", .holds = is_narrower, .arg = fields};
     struct audience_change owned = {
         .state = "with the former owner", .holds = has_other_owner, .arg = fields};
     owned.end = changes(image, fields, "name") ? NULL : give_away; /* it has left their name */
-    int rv = visibility != NULL ? audience_change_others(cli, image, by_name, &wider) : CLI_OK;
+    int rv = visibility != NULL ? narrowing_of_others(cli, image, by_name, visibility) : CLI_OK;
     if (rv == CLI_OK && by_name && is_narrower(cli, image, fields)) {
         rv = audience_change_others(cli, image, true, &closed);
     }

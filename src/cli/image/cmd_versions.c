@@ -7,6 +7,7 @@
 #include "cli/image/image_change.h"
 #include "cli/image/image_patch.h"
 #include "cli/image/images.h"
+#include "cli/image/narrowing.h"
 #include "cli/image/switching.h"
 #include "cli/image/versions.h"
 #include "tessera/base/assert.h"
@@ -270,11 +271,20 @@ static int take_published_build(struct cli *cli, const char *name)
     return CLI_OK;
 }
 
+/* If the image is listed under the name already, a visibility closes the name as it does without
+ * --replace. */
 static int switch_selected(struct change *c, json_t *image)
 {
     struct switching *s = c->arg;
     s->change = c;
-    return switching_make_and_tell(c->cli, image, s);
+    int rv = switching_make_and_tell(c->cli, image, s);
+    bool stays = is(image, VERSIONS_LISTED) &&
+                 (s->name == NULL || strcmp(s->name, json_str_or(image, "name", "")) == 0);
+    if (rv != CLI_OK || !stays || s->visibility == NULL) {
+        return rv;
+    }
+    return narrowing_of_others(c->cli, image, versions_by_name(c->cli->argv[0], image),
+                               s->visibility);
 }
 
 /* Other changes would be requests of their own, and a refused switch would leave them behind. */

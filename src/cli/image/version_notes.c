@@ -154,9 +154,10 @@ void version_notes_undeleted(struct cli *cli, const json_t *image)
                       json_str_or(now, "visibility", ""), id);
     }
     /* The name may have been closed while this version was deleted. */
-    bool is_listed = image_version_published(now) != 0 && versions_state(now) == VERSIONS_LISTED;
-    json_auto_t *members = is_listed ? audience_members(cli, now) : NULL;
-    if (is_listed && (audience_is_everybody(now) || json_object_size(members) > 0)) {
+    json_auto_t *listed = image_version_published(now) != 0 ? read_others(cli, now, false) : NULL;
+    bool is_alone = listed != NULL && json_array_size(listed) == 0;
+    json_auto_t *members = is_alone ? audience_members(cli, now) : NULL;
+    if (is_alone && (audience_is_everybody(now) || json_object_size(members) > 0)) {
         (void)fprintf(stderr,
                       "tessera: note that no other version was listed, so this one is %s again, "
                       "and %s can read it\n",

@@ -6,6 +6,7 @@ import json
 import os
 import struct
 import tarfile
+import tempfile
 import threading
 
 import lib
@@ -139,6 +140,14 @@ def closing_beside_other_changes(site, results):
                   ["public", "shared", "private", "shared"])
 
 
+def closing_with_replace(site, results):
+    old, new = publish(site, "settled", 2, visibility="public")
+    says(results, "an id names the open version", site.root.run(f"tessera image set {new} --replace --private"),
+         f"{old} stays")
+    site.root("tessera image set settled --replace --private")
+    results.equal("--replace does not keep a name from closing its versions", readable(site, [old, new]), [])
+
+
 def narrowing_to_members(site, results):
     for name, is_member in (("dormant", False), ("member", True)):
         old = site.publish(name)
@@ -151,6 +160,13 @@ def narrowing_to_members(site, results):
         site.root(f"tessera image set {name} --shared")
         results.equal(f"a hidden version keeps only the members of the name ({name})", readable(site, [old, new]),
                       [old, new] if is_member else [])
+    old = site.publish("unremovable")
+    share(site, old)
+    site.root(f"tessera image set {old} --community")
+    site.publish("unremovable", visibility="community")
+    site.web("tessera image set unremovable --shared")
+    results.equal("without the right to remove them, it becomes private",
+                  site.client.show(old).json()["visibility"], "private")
 
 
 def new_owner(site, results):
@@ -334,6 +350,9 @@ def undeleting_into_a_closed_name(site, results):
     site.root("tessera image delete reopened; tessera image set reopened --private")
     says(results, "the undeletion says who can read it again", site.root.run("tessera image undelete reopened"),
          "public again, and every project")
+    old, new = publish(site, "all-gone", 2, visibility="public")
+    site.root(f"tessera image delete {old}; tessera image set all-gone --private; tessera image delete {new}")
+    says(results, "also that of a hidden version", site.root.run(f"tessera image undelete {old}"), "public again")
 
 
 def renaming(site, results):
@@ -459,15 +478,19 @@ def body(vendor, cluster, results):
                       administrators_filters, rollbacks, hidden_by_hand, rollback_beside_a_publication,
                       repeated_promotion, cleaning_up, cleaning_up_after_repeated_jobs, returning_versions,
                       advice, second_matches, flawed_data, machines, slow_upload, closing_beside_other_changes,
-                      narrowing_to_members, rollback_to_a_version_that_leaves, twins_and_deleted_images, lost_data):
+                      closing_with_replace, narrowing_to_members, rollback_to_a_version_that_leaves,
+                      twins_and_deleted_images, lost_data):
             results.note(story.__name__)
             story(site, results)
 
 
 def main():
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Vendor) as vendor:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Vendor) as vendor, \
+            tempfile.NamedTemporaryFile("w") as policy:
+        print(json.dumps({"delete_member": "not 'unremovable':%(name)s"}), file=policy, flush=True)
         threading.Thread(target=vendor.serve_forever, daemon=True).start()
-        settings = {"import_addresses_allowed": "127.0.0.1/32", "import_ports": str(vendor.server_port)}
+        settings = {"import_addresses_allowed": "127.0.0.1/32", "import_ports": str(vendor.server_port),
+                    "policy_file": policy.name}
         return lib.run_test("version_history", functools.partial(body, vendor), hosts=1, settings=settings)
 
 

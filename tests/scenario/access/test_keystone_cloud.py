@@ -4,6 +4,7 @@ import contextlib
 import os
 import sqlite3
 import subprocess
+import types
 import uuid
 
 import lib
@@ -74,7 +75,7 @@ def test_register(cluster, keystone, results):
         results.check("the catalog is as it was", catalog(keystone) == before, str(urls_for_clients(keystone)))
 
 
-def test_mistakes(cluster, results):
+def test_mistakes(cluster, keystone, results):
     def said(*words):
         return subprocess.run([os.path.join(lib.BIN, "tessera"), "--socket", cluster.host("host1")["admin_socket"], *words],
                               capture_output=True, text=True, timeout=120, check=False).stderr
@@ -86,6 +87,11 @@ def test_mistakes(cluster, results):
     first, *rest = (said(*typo, "--undo") + said("keystone", "register", "--region", REGION)).splitlines()
     results.check("it first says that the control plane must reach Tessera", "the control plane must reach Tessera" in first, first)
     results.equal("the advice ends the warnings", rest, [])
+    refusal = said("keystone", "register", "--region", "Nowhere", "--undo")
+    login = keystone.environment("glance", "glance-secret", "service")
+    shell = types.SimpleNamespace(type_remedy=lambda command: remedy.run(*command.split(), env=login))
+    regions = remedy.follow(shell, results, "The names of regions are case-sensitive", refusal, "host1").stdout
+    results.check("an undo in an unknown region leads to the right name", REGION in regions, regions)
     text = said("user", "list")
     results.check("`user list` refers to Keystone", "external Keystone manages" in text, text)
 
@@ -128,7 +134,7 @@ def main():
         def body(cluster, results):
             test_limits(cluster, keystone, limits, results)
             test_register(cluster, keystone, results)
-            test_mistakes(cluster, results)
+            test_mistakes(cluster, keystone, results)
             test_stray(cluster, keystone, results)
 
         return lib.run_test("test_keystone_cloud", body, hosts=1, settings=keystone.settings(keystone_limits="yes", keystone_timeout_ms="60s"))

@@ -8,7 +8,7 @@ from lib import remedy
 
 # These commands change nothing, so the state does not matter. test_remedies_typed.py types each of them once.
 LOOKING = re.compile(r"tessera (help|--help|status|doctor|host list|disk list|cert list|job list|config list|scrub status|replica list|image show|ok-to-stop|openrc)\b.*"
-                     r"|tessera image versions\b.*|openstack region list|tessera orphans|tessera project pairs|tesserad --check-config")
+                     r"|tessera image versions\b.*|tessera orphans|tessera project pairs|tesserad --check-config")
 # test_help.py types the examples. test_checklist.py and test_safe_setup.py take the checklist's commands from the status.
 TYPED_ELSEWHERE = ("/commands.c", "/status/setup.c")
 

@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import shutil
 import signal
 import socket
@@ -73,7 +74,7 @@ def one_host(site, results):
     image = host.upload(1)
     remedy.mend(site, results, "FEW_IMAGE_HOSTS", "host1", N="1")
     looking = {command for text in product_texts.messages() for command in remedy.commands(text) if product_texts.LOOKING.fullmatch(command)}
-    looking = {command.replace("show %s", f"show {image[0]}") for command in looking if "ok-to-stop" not in command}
+    looking = {re.sub(r"(image (?:show|versions))(?: %s|$)", rf"\1 {image[0]}", command) for command in looking if "ok-to-stop" not in command}
     remedy.type_all(site, results, sorted(looking), "host1", "host1", {"COMMAND": "status", "FILE": str(host.data / "certs" / "ca.pem")})
 
     backup, warning = f"{site.dir}/backup", refusal(host, "host", "reset")

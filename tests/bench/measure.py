@@ -70,6 +70,12 @@ def cpu_seconds(pids):
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)  # the clock of clock_getcpuclockid(3), which is finer than /proc
 
 
+def idle_seconds():
+    """How long a core of this machine has been idle so far, on average. Waiting for a disk counts as idle."""
+    with open("/proc/stat", encoding="ascii") as f:
+        return sum(map(int, f.readline().split()[4:6])) / TICKS / os.cpu_count()
+
+
 def page_faults(pids):
     """The minor faults of the processes so far."""
     total = 0

@@ -48,6 +48,7 @@ def make_disk(path: str, size: int) -> None:
 
 
 def make(folder: str, given: str | None, size: int) -> Images:
+    os.makedirs(folder, exist_ok=True)
     images = Images(*(os.path.join(folder, name) for name in Images._fields))
     if given:
         run("qemu-img", "convert", "-O", "raw", os.path.abspath(given), images.raw)
@@ -71,9 +72,12 @@ def data_bytes(path: str) -> int:
         return sum(len(block) for block in iter(lambda: f.read(BLOCK), b"") if block != zeros)
 
 
+def packed(path: str) -> str:
+    """The file under `zstd -1`, which is made once, beside it."""
+    if not os.path.exists(path + ".zst"):
+        run("zstd", "-1", "-q", path, "-o", path + ".zst")
+    return path + ".zst"
+
+
 def zstd_bytes(path: str) -> int:
-    packed = path + ".zst"
-    run("zstd", "-1", "-q", path, "-o", packed)
-    size = os.path.getsize(packed)
-    os.unlink(packed)
-    return size
+    return os.path.getsize(packed(path))

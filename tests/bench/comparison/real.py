@@ -1,29 +1,16 @@
-"""A real image, as a cloud moves it: with TLS, over loopback and over fast links."""
+"""A real image, as a cloud moves it: with TLS, and here over loopback."""
 import contextlib
 import os
 from collections.abc import Sequence
 
 import lib
-from measure import MIB, Failure, say
+from measure import MIB
 
 from .images import Images
-from .network import OneLinkCluster, Site, place
-from .stores import Glance, Nginx, OneHost, Peer, Place, Previous, Store, Tessera, enter_own_network
-from .system import curl, evict
+from .stores import Glance, Nginx, OneHost, Peer, Place, Previous, Store, Tessera, enter_own_network, with_new_hosts
+from .system import evict
 from .tables import Figures, keep
-from .timing import timed
-
-
-def put(path: str, image: list[str], client: Sequence[str] = ()) -> int:
-    curl("-T", path, *image, through=client)
-    return os.path.getsize(path)
-
-
-def get(store: Store, size: int, image: list[str], client: Sequence[str] = ()) -> int:
-    received = int(curl("-w", "%{size_download}", *image, through=client))
-    if received != size:
-        raise Failure(f"{store.name} sent {received} of {size} bytes")
-    return received
+from .timing import get, put, timed
 
 
 def beside_previous(figures: Figures, disk: Images, previous_first: bool) -> None:
@@ -48,47 +35,25 @@ class Real:
         self.size = os.path.getsize(qcow2)
         self.versions: dict[str, str] = {}
 
-    def transfers(self, way: str, store: Store, client: Sequence[str] = ()) -> None:
+    def transfers(self, store: Store) -> None:
         self.versions[store.name] = store.version()
         profile = self.profile if store.name == Tessera.name else None
         if isinstance(store, Nginx):
             image = store.serve(self.qcow2)
         else:
             image = store.new_image("qcow2")
-            timed(self.figures, f"{way} upload", store, lambda: put(self.qcow2, image, client), store.settle, profile)
+            timed(self.figures, "loopback upload", store, lambda: put(self.qcow2, image), store.settle, profile)
             keep(self.figures, f"space {store.name}", mib=store.space() / MIB)
         evict(store.dir)
-        timed(self.figures, f"{way} download", store, lambda: get(store, self.size, image, client), profile=profile)
-
-    def peer_transfers(self, way: str, peer: type[Peer], places: Sequence[Place] = (Place(),) * 3, client: Sequence[str] = ()) -> None:
-        """MinIO now and then refuses its first upload, which must not cost the rounds that are done."""
-        for is_last in (False, True):
-            try:
-                with contextlib.ExitStack() as stack:
-                    self.transfers(way, peer(stack, places), client)
-                return
-            except Failure as failure:
-                if is_last:
-                    raise
-                say(f"     {peer.name} has failed, and gets new hosts: {failure}")
+        timed(self.figures, "loopback download", store, lambda: get(store, self.size, image), profile=profile)
 
     def over_loopback(self) -> None:
         if self.peers:
             enter_own_network()
         with contextlib.ExitStack() as stack:
-            self.transfers("loopback", Tessera(stack, lib.Cluster(hosts=3)))
+            self.transfers(Tessera(stack, lib.Cluster(hosts=3)))
         for peer in self.peers:
-            self.peer_transfers("loopback", peer)
+            with_new_hosts(peer, (Place(),) * 3, self.transfers)
         for single in (OneHost, Glance) if self.peers else (OneHost,):
             with contextlib.ExitStack() as stack:
-                self.transfers("loopback", single(stack))
-
-    def over_links(self, mbit: float) -> None:
-        with contextlib.ExitStack() as outer:
-            site = Site(outer, mbit, OneLinkCluster())
-            places = [place(site.add_machine()) for _ in range(3)]
-            with site.shaped():
-                self.transfers("link", site.tessera, site.at_client)
-                site.cluster.kill(*site.cluster.names())  # idle hosts take a little CPU time too
-                for peer in self.peers:
-                    self.peer_transfers("link", peer, places, site.at_client)
+                self.transfers(single(stack))

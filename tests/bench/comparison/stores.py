@@ -8,7 +8,7 @@ import re
 import secrets
 import shutil
 import subprocess
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 from unittest import mock
 
@@ -108,9 +108,10 @@ class Tessera(Store):
     def remote_command(self, *words: str, through: Sequence[str] = ()) -> str:
         return run(*through, os.path.join(self.bin, "tessera"), *words, env=self.cluster.environment("host1", OS_CACERT=self.ca))
 
-    def upload_in_pieces(self, source: str, through: Sequence[str] = (), disk_format: str = "raw") -> str:
+    def upload_in_pieces(self, source: str, through: Sequence[str] = (), disk_format: str = "raw", options: Sequence[str] = ()) -> str:
         """Returns the image's id."""
-        return self.remote_command("image", "upload", source, "--name", lib.new_id(), "--disk-format", disk_format, "--quiet", through=through).strip()
+        return self.remote_command("image", "upload", source, "--name", lib.new_id(), "--disk-format", disk_format, "--quiet", *options,
+                                   through=through).strip()
 
     def scrub(self, total: int) -> int:
         """Returns when each host has logged a scrub of @total bytes or more, with the bytes of all of them."""
@@ -415,6 +416,19 @@ class Nginx(Peer):
 
     def empty_last_host(self) -> None:
         raise Failure("nginx has no other host to refill from")
+
+
+def with_new_hosts(peer: type[Peer], places: Sequence[Place], work: Callable[[Store], object]) -> None:
+    """MinIO now and then refuses its first upload, which must not cost the rounds that are done."""
+    for is_last in (False, True):
+        try:
+            with contextlib.ExitStack() as stack:
+                work(peer(stack, places))
+            return
+        except Failure as failure:
+            if is_last:
+                raise
+            say(f"     {peer.name} has failed, and gets new hosts: {failure}")
 
 
 def install_peers() -> None:

@@ -62,6 +62,11 @@ def row(*cells: str) -> None:
     say("| " + " | ".join(cells) + " |")
 
 
+def markdown(rows: list[list[str]]) -> str:
+    """The first row is the table's head."""
+    return "".join("| " + " | ".join(cells) + " |\n" for cells in (rows[0], ["---"] * len(rows[0]), *rows[1:]))
+
+
 def report_links(figures: Figures, names: list[str]) -> bool:
     """True if every limit is kept."""
     def median(name: str, key: str) -> float:

@@ -1,15 +1,28 @@
-"""The rate and the CPU time of one operation of a store."""
+"""A stock client's transfers, and the rate and the CPU time of one operation of a store."""
+import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 import measure
-from measure import GIB
+from measure import GIB, Failure
 
 from .stores import Store, Tessera
-from .system import share_priority
+from .system import curl, share_priority
 from .tables import Figures, keep
 
 AFTERMATH_SECONDS = 1.5  # what a store does this long after an operation counts as the operation's CPU time
+
+
+def put(path: str, image: list[str], client: Sequence[str] = ()) -> int:
+    curl("-T", path, *image, through=client)
+    return os.path.getsize(path)
+
+
+def get(store: Store, size: int, image: list[str], client: Sequence[str] = ()) -> int:
+    received = int(curl("-w", "%{size_download}", *image, through=client))
+    if received != size:
+        raise Failure(f"{store.name} sent {received} of {size} bytes")
+    return received
 
 
 def timed(figures: Figures, phase: str, store: Store, operation: Callable[[], float], aftermath: Callable[[], None] = lambda: None,

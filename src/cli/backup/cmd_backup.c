@@ -190,12 +190,14 @@ static int write_and_prune(struct creation *c, const char *target)
 }
 
 /* A directory that had backups is not created again. A file may be moved away after each run. */
-static bool refuse_vanished(const struct creation *c, const char *target, const char *subject)
+static bool refuse_vanished(const struct creation *c, const char *target,
+                            const struct run_report *run)
 {
-    bool vanished = !user_file_is_standard(target) && access(target, F_OK) != 0 &&
-                    errno == ENOENT &&
-                    (c->in_folder ? dir_report_had_backup(c->cli, subject)
-                                  : dir_report_has_fact(c->cli, subject, "directory"));
+    bool vanished =
+        !user_file_is_standard(target) && access(target, F_OK) != 0 && errno == ENOENT &&
+        (c->in_folder
+             ? dir_report_had_backup(c->cli, run->subject)
+             : run->every_ms > 0 && dir_report_has_fact(c->cli, run->subject, "directory"));
     if (vanished) {
         (void)fprintf(stderr,
                       "tessera: the directory %s had backups, but is missing now. Perhaps its disk "
@@ -258,7 +260,7 @@ static int create_without_data(struct creation *c, const char *target, struct ru
     if (rv != CLI_OK) {
         return rv;
     }
-    bool vanished = refuse_vanished(c, target, run->subject);
+    bool vanished = refuse_vanished(c, target, run);
     bool unmounted = refuse_unmounted(c, target, run);
     run_report_begin(&c->cli->conn, run);
     rv = vanished || unmounted ? CLI_FAILED : write_and_prune(c, target);

@@ -47,7 +47,7 @@ def offered(site):
 
 
 def the_setting(site, results):
-    for value, words in (("raw, gpt", "disk_format_gpt"), ("raw, img", "ploop"), ("", "disk_formats")):
+    for value, words in (("raw, gpt", "disk_format_gpt"), ("raw, img", "ploop"), ("", "is empty")):
         code, said = tessera(site, "config", "set", "disk_formats", value)
         results.check(f"the list {value!r} is refused", code != 0 and words in said, said)
     restrict(site, "raw")

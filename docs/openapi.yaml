@@ -16,6 +16,7 @@ info:
     Later versions may add fields to replies, so ignore those that you do not know.
     Pass a page's `next` as `marker`, unless it is a path. A page can be empty without being the last one.
     A host without a quorum marks old data with `X-Tessera-Stale`, its age in seconds.
+    A reply that has bytes of an image names it in `X-Tessera-Image`, so that a proxy can log it.
     A change that goes through the cluster's log is applied once if you repeat it with the same `Idempotency-Key` header.
     A change of an image gets 412 if the image is not as the header `X-Tessera-Expect` says (reference/api.md).
 servers:

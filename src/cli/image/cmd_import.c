@@ -193,7 +193,7 @@ static bool send_in_pieces(struct cli *cli, const json_t *image, const struct im
     if (rv == CLI_OK && found == PIECES_NONE) {
         p.offered_chunk_bytes = p.sums.chunk_bytes; /* other digests would need another pass */
         give_up_other_data(cli, id, from);
-        rv = cli_exit_code(pieces_begin(&p));
+        rv = cli_exit_code(pieces_begin(&p, NULL));
     }
     if (rv == CLI_OK && !is_still_checked(from->files)) {
         rv = CLI_FAILED;

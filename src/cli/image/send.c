@@ -273,7 +273,7 @@ static int begin_pieces(struct cli *cli, struct pieces *p, const json_t *body)
     if (rv != CLI_OK) {
         return rv;
     }
-    rv = cli_exit_code(pieces_begin(p));
+    rv = cli_exit_code(pieces_begin(p, body));
     interrupt_say("\n" SEND_GOES_ON);
     if (interrupt_came()) {
         (void)fputs(SEND_INTERRUPTED, stderr);
@@ -296,7 +296,7 @@ static int upload_pieces(struct cli *cli, struct pieces *p, struct upload_run *r
         (void)fprintf(stderr, "tessera: resuming the upload of image %s\n", p->image);
     }
     if (!known) {
-        int rv = p->joins ? cli_exit_code(pieces_begin(p)) : begin_pieces(cli, p, body);
+        int rv = p->joins ? cli_exit_code(pieces_begin(p, body)) : begin_pieces(cli, p, body);
         if (rv != CLI_OK) {
             return rv;
         }

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "client/transfer/abandoned.h"
 #include "client/transfer/refusal.h"
 #include "client/transfer/transfer.h"
 #include "tessera/base/assert.h"
@@ -328,7 +329,18 @@ int pieces_send(struct pieces *p, bool *useless_out)
     return rv;
 }
 
-int pieces_begin(struct pieces *p)
+/* A killed stream of the same name may have the quota or the room that this upload needs. The watch
+ * for that is no waiting for hosts, so --wait does not end it. */
+static bool free_room(struct pieces *p, const json_t *fields)
+{
+    p->conn->look = NULL;
+    bool is_freed = abandoned_cancel(p->conn, fields, p->image);
+    p->conn->look = look;
+    stall_flows(&p->stall);
+    return is_freed;
+}
+
+int pieces_begin(struct pieces *p, const json_t *fields)
 {
     json_t *answer = NULL;
     char path[PIECES_PATH], other[ERR_ID_SIZE], fingerprint[PIECES_FINGERPRINT];
@@ -356,9 +368,12 @@ int pieces_begin(struct pieces *p)
         } else if (p->joins && reason_of_reply(status, answer) == REASON_UPLOAD_EXISTS &&
                    reason_upload_of_reply(answer, other)) {
             rv = pieces_join(p, other);
+        } else if (status == 413 && fields != NULL && free_room(p, fields)) {
+            continue;
         } else if (upload_lacks_room(status, answer)) {
             stall_fails(&p->stall, STALL_FULL, json_str(json_obj(answer, "error"), "message"));
             rv = wait_for_hosts(p);
+            fields = NULL; /* one search is enough */
         } else {
             rv = interrupt_came() ? TSR_ECANCELED : pieces_refused(p, status, answer);
         }

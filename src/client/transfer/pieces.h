@@ -70,8 +70,9 @@ int pieces_hash(struct pieces *p, int64_t piece_bytes, int64_t chunk_bytes);
  * caller sets only its chunk_bytes. It may be NULL. */
 int pieces_read_for_checksum(const struct file_view *file, int64_t size, piece_sums_take_fn take,
                              void *arg, struct piece_sums *sums);
-/* A new one, into p->image. With p->joins, it may be the one that the image has already. */
-int pieces_begin(struct pieces *p);
+/* A new one, into p->image. With p->joins, it may be the one that the image has already.
+ * @fields: those of that image, to free what a killed stream holds (abandoned.h), or NULL. */
+int pieces_begin(struct pieces *p, const json_t *fields);
 /* Sends what is missing, and waits until the image is active. 0: the image has exactly the
  * file.  *useless_out: nobody can use the image. */
 int pieces_send(struct pieces *p, bool *useless_out);

@@ -169,15 +169,24 @@ def quota(site, results):
                   outcome)
     check_stored(results, "which goes on", host, first.end(THIN[FIRST:]))
 
-    for limits in ({"image_size_total": len(THIN) // MIB + 2}, {"image_count_total": 1}):
+    def as_pipe():
+        return Piped(login_of(host), "--name", "disk").end(THIN)
+
+    def as_file():
+        path = pathlib.Path(site.dir, "disk.raw")
+        path.write_bytes(THIN)
+        return run(host, path, "--name", "disk", "--wait", "0")
+
+    size = {"image_size_total": len(THIN) // MIB + 2}
+    for limits, again in ((size, as_pipe), (size, as_file), ({"image_count_total": 1}, as_pipe)):
         for image in images(host):
             host.call("DELETE", f"/v2/images/{image}")
         limit(**limits)
         first = paused(host, "--name", "disk")
         first.process.kill()
         first.end()
-        outcome = Piped(login_of(host), "--name", "disk").end(THIN)
-        check_stored(results, "a run after a kill fits the same quota", host, outcome)
+        outcome = again()
+        check_stored(results, f"a run after a kill fits the same quota ({again.__name__})", host, outcome)
         results.equal("and the killed run's image is gone", images(host), {outcome[1]: "active"})
 
 

@@ -34,7 +34,9 @@ struct stream_hosts {
     atomic_uint current;
     atomic_uint freezes[SOURCES_MAX]; /* how often a host was silent while another one answered */
     atomic_bool stops;
-    atomic_bool has_searched; /* for what a killed run has left, and found nothing */
+
+    pthread_mutex_t search_lock; /* one line at a time looks for what a killed run has left */
+    bool has_searched;           /* and found nothing */
 
     pthread_mutex_t lock; /* for the rest */
     struct link_meter link;
@@ -179,7 +181,7 @@ static int ask_with_room(struct line *l, struct request *r)
     struct stream_hosts *h = l->hosts;
     int status = ask_each(l, r);
     if (status != 413 || reason_of_reply(status, r->answer) == REASON_NONE ||
-        r->call->kind != SENDER_PIECE || atomic_load(&h->has_searched)) {
+        r->call->kind != SENDER_PIECE) {
         return status;
     }
     struct connection conn = *h->s->conn;
@@ -187,9 +189,9 @@ static int ask_with_room(struct line *l, struct request *r)
     conn.look = is_stopped;
     conn.look_arg = h;
     (void)str_copy(conn.base, sizeof(conn.base), stream_hosts_current(h));
-    if (!abandoned_cancel(&conn, h->s->fields, h->s->image)) {
-        atomic_store(&h->has_searched, true);
-    }
+    pthread_mutex_lock(&h->search_lock);
+    h->has_searched = h->has_searched || !abandoned_cancel(&conn, h->s->fields, h->s->image);
+    pthread_mutex_unlock(&h->search_lock);
     return ask_each(l, r);
 }
 
@@ -310,7 +312,9 @@ void stream_hosts_cancel(struct stream_hosts *h)
 {
     struct request r = {.call = &(struct sender_call){.method = "DELETE"}, .timeout_ms = RENEW_MS};
     atomic_store(&h->stops, false);
-    (void)ask_each(&h->lines[0], &r);
+    if (ask_each(&h->lines[0], &r) == 503) { /* it may have crossed the last renewal */
+        (void)ask_each(&h->lines[0], &r);
+    }
     json_decref(r.answer);
 }
 
@@ -352,6 +356,7 @@ struct stream_hosts *stream_hosts_new(const struct stream *s, struct loop *loop)
     (void)snprintf(h->grant, sizeof(h->grant), "X-Tessera-Grant: %s", hex);
     h->s = s;
     pthread_mutex_init(&h->lock, NULL);
+    pthread_mutex_init(&h->search_lock, NULL);
     for (size_t i = 0; i < SENDER_LINES; i++) {
         h->lines[i].hosts = h;
     }
@@ -366,5 +371,6 @@ void stream_hosts_free(struct stream_hosts *h)
         }
     }
     pthread_mutex_destroy(&h->lock);
+    pthread_mutex_destroy(&h->search_lock);
     free(h);
 }

@@ -1,5 +1,6 @@
 #include "cli/image/send.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -21,8 +22,10 @@
 #include "tessera/client/other_hosts.h"
 #include "tessera/model/image_status.h"
 #include "tessera/sender.h"
+#include "tessera/sys/clock.h"
 
-enum { IMAGES_MAX = 3 }; /* how many a run begins, if other clients write to them */
+enum { IMAGES_MAX = 3 };   /* how many a run begins, if other clients write to them */
+enum { QUEUED_MS = 1000 }; /* how long an image stays `queued` while its first piece is read */
 
 /* --- in one request, or as a stream --------------------------------------------------------- */
 
@@ -32,6 +35,7 @@ struct lookahead {
     struct buf ahead;
     size_t given;
     bool ended;
+    bool is_undecided; /* it is not known to fill a piece */
     int error;
 };
 
@@ -43,13 +47,24 @@ static long read_source(struct lookahead *r, void *data, size_t size)
     return n;
 }
 
-static void read_ahead(struct lookahead *r)
+/* Whether the producer has more data before @until_ms. A signal ends the waiting, too. */
+static bool comes_in_time(const struct source *s, uint64_t until_ms)
 {
-    if (buf_reserve(&r->ahead, SENDER_PIECE_MAX) != 0) {
+    struct pollfd input = {.fd = s->file.fd, .events = POLLIN};
+    uint64_t now_ms = clock_now_ms();
+    return now_ms < until_ms && (input.fd < 0 || poll(&input, 1, (int)(until_ms - now_ms)) == 1);
+}
+
+/* Reads up to one piece. If it @hurries, it may stop earlier, and can be called again. */
+static void read_ahead(struct lookahead *r, bool hurries)
+{
+    uint64_t until_ms = clock_now_ms() + QUEUED_MS;
+    if (buf_reserve(&r->ahead, SENDER_PIECE_MAX - r->ahead.size) != 0) {
         tsr_out_of_memory();
     }
     meter_start(&r->s->meter, "read", 0);
-    while (r->ahead.size < SENDER_PIECE_MAX && !r->ended && r->error == 0) {
+    while (r->ahead.size < SENDER_PIECE_MAX && !r->ended && r->error == 0 &&
+           (!hurries || comes_in_time(r->s, until_ms))) {
         long n = read_source(r, r->ahead.data + r->ahead.size, SENDER_PIECE_MAX - r->ahead.size);
         r->ahead.size += n > 0 ? (size_t)n : 0;
         meter_set(&r->s->meter, (int64_t)r->ahead.size, 0);
@@ -68,6 +83,21 @@ static long read_on(void *arg, void *data, size_t size)
     memcpy(data, r->ahead.data + r->given, n);
     r->given += n;
     return (long)n;
+}
+
+/* The stream of a slow producer begins before its first piece is read. So the image is `saving`,
+ * and neither a cleanup nor the end of the login harms it. Less than a piece ends that stream. */
+static long read_for_stream(void *arg, void *data, size_t size)
+{
+    struct lookahead *r = arg;
+    if (r->is_undecided) {
+        read_ahead(r, false);
+        r->is_undecided = r->ended;
+    }
+    if (r->error != 0) {
+        return r->error;
+    }
+    return r->is_undecided ? TSR_EEOF : read_on(r, data, size);
 }
 
 /* -1: not known before the data has been read. */
@@ -149,17 +179,23 @@ static int send_once(struct cli *cli, const struct pieces *p, const json_t *body
                             .fields = body,
                             .size = announced_size(s),
                             .stall = p->stall,
-                            .read = read_on,
+                            .read = read_for_stream,
                             .arg = &r};
     bool streams = s->size < 0 && (stream.size < 0 || stream.size >= SENDER_PIECE_MAX);
     if (streams) {
         other_hosts_find(&cli->conn, &stream.hosts);
     }
     if (streams && stream.size < 0) {
-        read_ahead(&r);
+        read_ahead(&r, true);
+        r.error = interrupt_came() ? TSR_ECANCELED : r.error;
+        r.is_undecided = r.ahead.size < SENDER_PIECE_MAX;
         streams = !r.ended;
     }
     int code = streams && r.error == 0 ? stream_send(&stream) : r.error;
+    if (r.is_undecided && r.ended) {
+        streams = false;
+        code = 0;
+    }
     int rv = code != 0 ? tell_local_failure(&r) : CLI_OK;
     if (code == 0 && (!streams || stream.is_declined)) {
         rv = send_whole(cli, p->image, &r);

@@ -144,6 +144,29 @@ def pauses(site, results):
     check_stored(results, "a command that has paused for longer goes on", host, living.end(THIN[FIRST:]))
 
 
+def slow_start(site, results):
+    """The producer pauses within the first piece."""
+    def begun(size):
+        command = Piped(login_of(host), "--name", "disk", "--disk-format", "raw").write(THIN[:size])
+        results.check(f"the image is saving after {size} bytes",
+                      lib.wait_until(lambda: "saving" in images(host).values(), 60), images(host))
+        return command
+
+    host = first_host(site, **SETTINGS)
+    command = begun(MIB)
+    command.process.send_signal(signal.SIGINT)
+    command.process.wait(60)
+    check_failed(results, "Ctrl-C ends it", host, command.end(), 1, "interrupted")
+    for first, size in ((MIB, len(THIN)), (MIB, PIECE), (MIB, PIECE - 1), (0, 0)):
+        command, before = begun(first), metric(host, "client_bytes_in_total")
+        host.must("image", "delete", "--status", "queued", "--yes")
+        check_stored(results, f"a cleanup spares it, and {size} bytes arrive", host, command.end(THIN[first:size]),
+                     THIN[:size])
+        results.equal("as a stream, if they fill a piece", metric(host, "client_bytes_in_total") - before < size / 2,
+                      size >= PIECE)
+    results.equal("no upload is left", uploads(host), [])
+
+
 def host_dies(site, results):
     one = first_host(site, election_ms="1s", suspect_ms="2s", down_ms="4s", **SETTINGS)
     two, three = (site.machine(**{key: one.settings[key] for key in ("chunk_bytes", "election_ms")}).start()
@@ -231,7 +254,7 @@ def full_disk(cluster, results):
 
 
 if __name__ == "__main__":
-    STORIES = (bytes_on_the_link, failures, pauses, host_dies, quota, ruled_login, previous_release)
+    STORIES = (bytes_on_the_link, failures, pauses, slow_start, host_dies, quota, ruled_login, previous_release)
     if sys.argv[1:]:
         raise SystemExit(machines.run("streams", *(story for story in STORIES if story.__name__ in sys.argv[1:])))
     raise SystemExit(machines.run("streams", *STORIES)

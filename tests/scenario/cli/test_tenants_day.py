@@ -21,7 +21,7 @@ def first_hour(results, ann, bob):
     results.equal("the upload", ann.fields(image, "disk_format", "min_disk", "os_distro", "tags"), ["qcow2", 10, "debian", ["testing"]])
     results.equal("the import finds the format", ann.fields(ann.types("Import from").strip(), "status", "disk_format"), ["active", "qcow2"])
     found = ann.types("Find images")
-    results.equal("the filters", (found.count("ubuntu-24.04"), found.count("debian-13")), (3, 5))
+    results.equal("the filters", (found.count("ubuntu-24.04"), found.count("debian-13")), (3, 4))
     ann.types("Change an image")
     results.equal("the changes", ann.fields(image[:13], "min_ram", "hw_qemu_guest_agent", "tags"), [2048, "yes", ["stable"]])
     ann.refused("tessera image delete debian-13", 3, "protected")

@@ -13,6 +13,7 @@ import lib
 def copy_tools(tree):
     """Nothing is installed or compiled in this tree."""
     (tree / "tools").mkdir(parents=True)
+    (tree / "include").symlink_to(pathlib.Path(lib.ROOT, "include"))
     for name in ("quickstart", "dev-cluster"):
         shutil.copy(pathlib.Path(lib.ROOT, "tools", name), tree / "tools")
     for name in ("install-deps", "build"):

@@ -290,7 +290,9 @@ def last_replicas(cluster, results):
         results.equal("back again, it has the data", {client.download(i)[0] for i in held}, {200})
     code, _, error = tessera(socket_path, "host", "remove", "host3", "--force")
     results.check("--force is about hosts that are up, not about data", code == 3 and "only replica" in error, error)
-    results.equal("--lose-images is", tessera(socket_path, "host", "remove", "host3", "--force", "--lose-images"), (0, "Host host3 was removed.", ""))
+    code, said, error = tessera(socket_path, "host", "remove", "host3", "--force", "--lose-images")
+    results.equal("--lose-images is", (code, said.splitlines()[-1], error), (0, "Host host3 was removed.", ""))
+    results.check("and names its loss", all(image in said for image in held), said)
 
 
 def where(cluster, image):

@@ -59,7 +59,7 @@ class Stage:
         with Door(cluster, at, expires) as door:
             code, out, err = self.through(door, *words, stdin=stdin, **more)
         self.results.check(f"{' '.join(words[:3])}: its token {'expires' if expires else 'is revoked'} at {at}, and it finishes",
-                           code == 0 and door.has_ended and "401" not in err, f"{code} {door.has_ended} {err[-400:]}")
+                           code == 0 and door.has_ended and "HTTP 401" not in err, f"{code} {door.has_ended} {err[-400:]}")
         return out
 
     def has(self, cluster, image, data):

@@ -14,7 +14,7 @@ WITH_JSON = """whoami; usage; openrc; version; help; status; event list; job lis
     project create p; project list; project show p; project pairs; user create u --project p; user list; user disable u; user enable u;
     user grant u --project p --role reader; user revoke u --project p --role reader; password u --password-file secret; quota set p image_count_total=5;
     user passwd u;
-    quota show p; image upload disk --name i --shared; image list; image show i; image set i --tag t; image unset i --tag t; image share i p;
+    quota show p; image upload disk --name i --shared; image list; image show i; image versions i; image set i --tag t; image unset i --tag t; image share i p;
     image accept i --project p; image reject i --project p; image unshare i p; image link i; image links i; image unlink i --all; image deactivate i;
     image reactivate i; image copy i --name c; image delete c; image inspect disk; image download i --file copy; image export i exported; image locate i; image set-replicas i 2; image verify i;
     replica list; backup create b --data --init; backup show b; backup images b; backup verify b; backup extract b i extracted; backup prune b;
@@ -31,7 +31,7 @@ WITHOUT_SUCCESS = """keystone register; job show 1; job pause 1; job resume 1; j
     doctor --config none.conf; disk add none; disk drain none; disk remove none; disk refetch none; disk adopt none; volume sync --config none.conf;
     volume list --config none.conf; volume grow --config none.conf; volume retire none --config none.conf; volume adopt none --config none.conf;
     ceph sync; ceph list; ceph check; cache warm i --all; cache cancel none; cache remove none; backup schedule; restore b;
-    migrate glance --from none; mirror --from none; mirror promote --all; project pair a b; project unpair a; image servers i"""
+    migrate glance --from none; mirror --from none; mirror promote --all; project pair a b; project unpair a; image servers i; image rollback i"""
 
 
 def is_json(text):

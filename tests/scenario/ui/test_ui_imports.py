@@ -196,6 +196,7 @@ def replacement_of_an_open_name(me, vendor):
     me.fill("dialog [name=name]", "app")
     me.sees("With a second match")
     me.check("who may not publish gets no offer to replace", "Replace the listed version" not in me.page.text())
+    me.team.set(new, visibility="shared")  # the projects of the next stories would find the name
 
 
 def replacement_that_was_rolled_back(me, vendor):

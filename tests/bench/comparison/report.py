@@ -19,7 +19,8 @@ README_STORES = {"Tessera": "Tessera", "Garage": "Garage without TLS", "MinIO": 
 
 def page_with(path: pathlib.Path, blocks: list[str]) -> str:
     """The page's text, with @blocks in the places that are marked for this benchmark."""
-    parts = re.split(r"(?<=<!-- tests/bench/peers --publish writes the following\. -->\n).*?(?=<!-- end -->)", path.read_text(encoding="utf-8"), flags=re.S)
+    place = r"(?<=<!-- tests/bench/peers --publish writes the following\. -->\n)(?:(?!<!-- end -->).)*"
+    parts = re.split(place, path.read_text(encoding="utf-8"), flags=re.S)
     if len(parts) != len(blocks) + 1:
         raise Failure(f"{path} must have {len(blocks)} places for figures, each between two comments")
     return "".join(part + block for part, block in zip(parts, [*blocks, ""]))

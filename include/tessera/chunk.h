@@ -319,9 +319,6 @@ struct chunk_list {
 };
 /* Lists all sealed manifests here. */
 void chunk_manifest_list(struct chunks *c, struct chunk_list *req);
-/* Lists chunks that sealed manifests need but whose files are gone or in the quarantine. A put
- * repairs them. */
-void chunk_lost_list(struct chunks *c, struct chunk_list *req);
 
 /* Moves chunks without references and reservations to the trash now, in slices. */
 struct chunk_collect {

@@ -68,21 +68,18 @@ void chunk_manifest_has(struct chunks *c, struct chunk_manifest_has *req)
 struct id_list {
     struct chunk_id *ids;
     size_t count, capacity;
-    bool manifests;
 };
 
 static int add_id(void *arg, struct kv_val key, struct kv_val val)
 {
     struct id_list *list = arg;
-    if (key.size != 32 || (list->manifests && val.size != sizeof(struct manifest_row))) {
+    struct manifest_row row;
+    if (key.size != 32 || val.size != sizeof(row)) {
         return TSR_ECORRUPT;
     }
-    if (list->manifests) {
-        struct manifest_row row;
-        memcpy(&row, val.data, sizeof row);
-        if (row.state != ROW_NORMAL) {
-            return 0;
-        }
+    memcpy(&row, val.data, sizeof row);
+    if (row.state != ROW_NORMAL) {
+        return 0;
     }
     if (list->count == list->capacity) {
         size_t more = list->capacity == 0 ? 64 : list->capacity * 2;
@@ -99,18 +96,18 @@ static int add_id(void *arg, struct kv_val key, struct kv_val val)
 
 REQ_TYPE(list)
 
-static int list_ids(struct chunk_req *req, enum index_db db)
+static int list_ids(struct chunk_req *req)
 {
     struct chunk_list *out = list_of(req);
     struct chunks *c = req->chunks;
     struct kv_txn *txn;
-    struct id_list list = {.manifests = db == DB_MANIFEST};
+    struct id_list list = {0};
     int rv = kv_begin(c->index, false, &txn);
     if (rv != 0) {
         return rv;
     }
     struct index ix = index_of(c, txn);
-    rv = index_walk(&ix, db, add_id, &list);
+    rv = index_walk(&ix, DB_MANIFEST, add_id, &list);
     kv_abort(c->index, txn);
     if (rv != 0) {
         free(list.ids);
@@ -144,7 +141,7 @@ static int keep_those_on_disk(struct chunk_req *req)
 static void list_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
-    int rv = list_ids(req, DB_MANIFEST);
+    int rv = list_ids(req);
     req_finish(req, rv == 0 ? keep_those_on_disk(req) : rv);
 }
 
@@ -154,21 +151,6 @@ void chunk_manifest_list(struct chunks *c, struct chunk_list *req)
     req->count = 0;
     if (list_begin(c, req)) {
         disk_step(&req->base, list_run);
-    }
-}
-
-static void lost_run(struct work *work)
-{
-    struct chunk_req *req = req_of(work);
-    req_finish(req, list_ids(req, DB_LOST));
-}
-
-void chunk_lost_list(struct chunks *c, struct chunk_list *req)
-{
-    req->ids = NULL;
-    req->count = 0;
-    if (list_begin(c, req)) {
-        disk_step(&req->base, lost_run);
     }
 }
 

@@ -267,10 +267,6 @@ static void a_bad_copy_is_put_aside_and_a_put_heals_it(void **state)
     check_code(env_get(&e, 1), TSR_ENOENT);
     check_int(stats().bad_count, 1);
     check_int(stats().lost_count, 1);
-    struct chunk_list req = {0};
-    check_ok(wait_call(&e, chunk_lost_list, &req));
-    check_int(req.count, 1);
-    free(req.ids);
     check_ok(env_put(&e, 9, 1));
     check_ok(env_session_end(&e, 9));
     check_int(stats().lost_count, 0);

@@ -123,11 +123,6 @@ static int list_manifests(void)
     return list(chunk_manifest_list, 2);
 }
 
-static int list_lost(void)
-{
-    return list(chunk_lost_list, 0);
-}
-
 WAITING_CB(any_lost)
 
 static int any_lost(void)
@@ -263,7 +258,6 @@ static void whoever_asks_is_told(void **state)
         {"mark", mark, 2},
         {"drop", drop, 4},
         {"list_manifests", list_manifests, 4},
-        {"list_lost", list_lost, 3},
         {"any_lost", any_lost, 3},
         {"check_next", check_next, 4},
         {"pin", pin, 2},

@@ -7,13 +7,20 @@
 #include "tessera/http/caller.h"
 
 enum { DATA_BYTES = 700000, SERVERS = 16, CALLS = 45 };
+#define HEAD "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 700000\r\n"
 enum kind { REPEATED, ONCE, HOPELESS, KINDS };
 
 static char data[DATA_BYTES];
 static struct loop *loop;
 static struct http_server *back;
 static struct http_caller *caller;
-static unsigned port, seed = 1, calls, arrived, repeats, once_failed;
+static unsigned port, seed = 1, calls, arrived, repeats, once_failed, invitations;
+
+/* Every other call lets the server ask for its body. */
+static bool expects(void)
+{
+    return calls % 2 == 1;
+}
 
 static void cut(struct http_req *req, int status)
 {
@@ -78,6 +85,12 @@ static void closed(void *arg)
 
 static void next_call(void);
 
+static void invited(void *arg)
+{
+    (void)arg;
+    invitations++;
+}
+
 static void answered(void *arg, int status)
 {
     struct http_kept_reply *reply = http_caller_take(caller);
@@ -87,6 +100,8 @@ static void answered(void *arg, int status)
     check_str(body, status == 200 ? "done" : status == 503 ? "busy" : "");
     http_kept_free(reply);
     check_int(http_caller_sent(caller), arrived);
+    check(invitations <= (expects() ? arrived : 0));
+    check(invitations > 0 || !expects() || status != 200);
     if (calls % KINDS == ONCE) {
         check_int(arrived, 1);
         once_failed += status != 200;
@@ -105,16 +120,17 @@ static void next_call(void)
         http_server_close(back, 0, closed, NULL);
         return;
     }
-    arrived = 0;
+    arrived = invitations = 0;
     http_caller_start(
         caller,
-        &(struct http_call){.head = "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: 700000\r\n\r\n",
+        &(struct http_call){.head = expects() ? HEAD "Expect: 100-continue\r\n\r\n" : HEAD "\r\n",
                             .body = data,
                             .size = DATA_BYTES,
                             .wait_ms = calls % KINDS == HOPELESS ? 0 : 60000,
                             .once = calls % KINDS == ONCE,
                             .new_route = true,
-                            .cb = answered});
+                            .cb = answered,
+                            .on_invited = expects() ? invited : NULL});
 }
 
 static void a_call_is_repeated_until_a_whole_reply_comes(void **state)

@@ -102,5 +102,10 @@ int event_image_find(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID
         return CLI_REFUSED;
     }
     (void)str_copy(id_out, CLI_IMAGE_ID, json_object_iter_key(json_object_iter(found)));
+    if (strcmp(json_str_or(json_obj(json_obj(found, id_out), "object"), "name", ""), word) == 0) {
+        (void)fprintf(stderr,
+                      "tessera: note that this is image %s, which is hidden, renamed or deleted\n",
+                      id_out);
+    }
     return CLI_OK;
 }

@@ -46,7 +46,14 @@ class Site(NamedSite):
         self.partner = json.loads(self.root("tessera project create partner --json"))["id"]
         self.root("tessera config set delete_delay 1d")
 
+    def await_events(self):
+        """The leader stores events a moment after their changes, in order."""
+        path = f"/v1/events?image={self.add('marker', None)}"
+        lib.wait_for(lambda: self.client.call("GET", path).json()["events"], 60)
+
     def run(self, shell, verb, name):
+        if verb.line.startswith("event "):
+            self.await_events()
         values = {"NAME": name, "OUT": lib.new_id() + ".out", "PROJECT": self.partner}
         return shell.run(shlex.join(["tessera", *(values.get(word, word) for word in verb.line.split())]))
 

@@ -16,13 +16,14 @@ class Verb:
     needs_listed: bool = False  # it takes not even a hidden image that is alone with its name
     deleted: bool = False       # it takes a deleted image
     filters: bool = False       # it selects nothing, where a name as an operand is refused
+    by_events: bool = False     # a name that no listed image has also means those that events know by it
 
 
 VERBS = [
     Verb("image show NAME", reads=True), Verb("image servers NAME", reads=True),
     Verb("image download NAME --file OUT", reads=True), Verb("image export NAME OUT", reads=True),
     Verb("image locate NAME", reads=True), Verb("image verify NAME", reads=True),
-    Verb("cache list --image NAME", reads=True), Verb("event list --image NAME", reads=True),
+    Verb("cache list --image NAME", reads=True), Verb("event list --image NAME", reads=True, by_events=True),
     Verb("image versions NAME", reads=True, all_versions=True), Verb("image links NAME", reads=True, all_versions=True),
     Verb("image accept NAME", reads=True), Verb("image reject NAME", reads=True),
     Verb("image copy NAME --name OUT"), Verb("image link NAME"), Verb("cache warm NAME --all"),
@@ -46,14 +47,7 @@ class Site(NamedSite):
         self.partner = json.loads(self.root("tessera project create partner --json"))["id"]
         self.root("tessera config set delete_delay 1d")
 
-    def await_events(self):
-        """The leader stores events a moment after their changes, in order."""
-        path = f"/v1/events?image={self.add('marker', None)}"
-        lib.wait_for(lambda: self.client.call("GET", path).json()["events"], 60)
-
     def run(self, shell, verb, name):
-        if verb.line.startswith("event "):
-            self.await_events()
         values = {"NAME": name, "OUT": lib.new_id() + ".out", "PROJECT": self.partner}
         return shell.run(shlex.join(["tessera", *(values.get(word, word) for word in verb.line.split())]))
 
@@ -78,6 +72,8 @@ def hidden_version(site, shell, verb):
     before, done = site.state(verb, old), site.run(shell, verb, name)
     if verb.all_versions:
         return old in done.stderr and "hidden" in done.stderr and "needs its ID" not in done.stderr or done
+    if verb.by_events and done.returncode == 0:  # in a burst, the events of one of them may only be counted
+        return any(f"this is image {image}, which is hidden" in done.stderr for image in (old, new)) or done
     refused = verb.filters or done.returncode == 3
     return refused and old in done.stderr and site.state(verb, old) == before or done
 

@@ -289,6 +289,8 @@ class Walk:
         visibility = self.model.listed().visibility = self.chance.choice([*VISIBILITIES, "shared"])
         self.sites.command("set", self.name, f"--{visibility}")
         for version in self.model.hidden():
+            if (version.visibility, visibility) == ("public", "shared"):  # its dormant members must not wake
+                version.members &= self.model.listed().members
             version.visibility = narrower(version.visibility, visibility)
 
     def export_and_import(self):

@@ -175,8 +175,11 @@ class Walk:
         self.me.open(self.opened)
 
     def hide_or_unhide(self):
+        """It leaves versions alone, because unhiding one beside the listed version has a question of its own."""
         hidden = self.rng.random() < 0.5
-        image = self.own(f"os_hidden={hidden}")
+        others = {image["name"] for image in self.shop.images(f"owner={self.shop.id}&os_hidden={not hidden}")}
+        images = self.shop.images(f"owner={self.shop.id}&protected=false&os_hidden={hidden}")
+        image = self.rng.choice([image for image in images if image["name"] not in others])
         self.go("Hidden images" if hidden else "Main list", image["name"])
         self.me.need(f"{SEEN}?.rows.join() === '{image['name']}'")
         self.me.does("Unhide" if hidden else "Hide", ".list .act", PATIENCE)

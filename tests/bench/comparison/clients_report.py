@@ -11,7 +11,7 @@ from .stores import Previous, Tessera
 from .tables import Figures, markdown
 
 TRANSFERS = ("download", "upload")
-CHART_NAMES = {CURL: "Tessera", COMMAND: "Tessera, by the command", CACHE: "Tessera, through a cache"}
+CHART_NAMES = {CURL: "Tessera", COMMAND: "Tessera's command", CACHE: "Tessera's cache"}
 SLOW_MBIT, FAST_MBIT = 100, 1000
 CORES_BUSY, LINK_FULL = 0.7, 0.9  # shares of the time; the start and the end of a transfer use neither fully
 MARK, MARK_MEANS = "†", "† The shared cores were the limit here, and not the link."

@@ -28,10 +28,14 @@ def has_disks(me, what, sums, name="vm"):
 
 def as_another_browser(me):
     """Returns a function with which this is the first browser again."""
+    def reload_after(script):
+        """A page that still runs would store its jobs again, or take up the new ones."""
+        me.page.js(f"addEventListener('pagehide', () => {{ {script} }})")
+        me.reload()
+
     kept = me.page.js("localStorage['tessera.uploads']")
-    me.page.js("delete localStorage['tessera.uploads']")
-    me.reload()
-    return lambda: (me.page.js(f"localStorage['tessera.uploads'] = {kept!r}"), me.reload())
+    reload_after("delete localStorage['tessera.uploads']")
+    return lambda: reload_after(f"localStorage['tessera.uploads'] = {kept!r}")
 
 
 def replaced_archive(me, vendor):

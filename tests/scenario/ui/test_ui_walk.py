@@ -84,6 +84,12 @@ class Walk:
     def own(self, query=""):
         return self.rng.choice(self.shop.images(f"owner={self.shop.id}&protected=false&{query}"))
 
+    def alone_with_its_name(self, hidden):
+        """A search for its name finds neither another version, nor a further disk of its archive."""
+        images = [image for is_hidden in (True, False) for image in self.shop.images(f"owner={self.shop.id}&os_hidden={is_hidden}")]
+        return self.rng.choice([image for image in images if image["os_hidden"] == hidden and not image["protected"]
+                                and sum(image["name"] in other["name"] for other in images) == 1])
+
     def listed(self, seen):
         if seen["tab"] in QUERIES:
             images = self.shop.images(QUERIES[seen["tab"]])
@@ -175,11 +181,8 @@ class Walk:
         self.me.open(self.opened)
 
     def hide_or_unhide(self):
-        """It leaves versions alone, because unhiding one beside the listed version has a question of its own."""
         hidden = self.rng.random() < 0.5
-        others = {image["name"] for image in self.shop.images(f"owner={self.shop.id}&os_hidden={not hidden}")}
-        images = self.shop.images(f"owner={self.shop.id}&protected=false&os_hidden={hidden}")
-        image = self.rng.choice([image for image in images if image["name"] not in others])
+        image = self.alone_with_its_name(hidden)
         self.go("Hidden images" if hidden else "Main list", image["name"])
         self.me.need(f"{SEEN}?.rows.join() === '{image['name']}'")
         self.me.does("Unhide" if hidden else "Hide", ".list .act", PATIENCE)
@@ -194,7 +197,7 @@ class Walk:
         self.results.check("the offer is accepted", image["id"] in [accepted["id"] for accepted in self.offers("accepted")])
 
     def delete_what_is_given_away(self):
-        image = self.own()
+        image = self.alone_with_its_name(hidden=False)
         self.go(search=image["name"])
         self.me.need(f"{SEEN}?.rows.join() === '{image['name']}'")
         self.me.does("Delete…", ".list .act")

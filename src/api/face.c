@@ -98,7 +98,7 @@ static void step_handler(struct api_req *r)
         return;
     }
     bool whole = (r->route->flags & (API_JSON | API_JSON_OPTIONAL | API_NO_BODY)) != 0;
-    if (!api_key_set(r) || (whole && api_replay(r))) {
+    if (!api_key_set(r) || (whole && api_replay_at_once(r))) {
         return; /* otherwise the handler reads the body, which is part of the request */
     }
     if ((r->route->flags & API_LONG) != 0) {

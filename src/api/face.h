@@ -263,5 +263,7 @@ bool api_key_set(struct api_req *r);
 /* Whether this request was answered before under the same key. If so, it gets the same answer
  * again. Call it after a barrier. */
 bool api_replay(struct api_req *r);
+/* The same before a barrier, for the requests whose first change tells their answer. */
+bool api_replay_at_once(struct api_req *r);
 
 #endif

@@ -37,6 +37,12 @@ static bool is_undeletion(const struct api_req *r)
     return strcmp(r->route->pattern, "/v1/deleted-images/{}/undelete") == 0;
 }
 
+/* Such a request can make a second change, which corrects its first one. */
+static bool looks_again(const struct api_req *r)
+{
+    return is_replace(r) || is_undeletion(r);
+}
+
 /* A switch has parameters in place of a body. A name alone is hashed as hosts of 2.0.0 do it,
  * because a repeated request may reach one of them. */
 static void hash_replacement(struct api_req *r, uint8_t hash[DIGEST_MAX])
@@ -124,7 +130,7 @@ static bool others_first(const struct api_req *r, int code)
     bool identity = (r->route->flags & API_IDENTITY) != 0;
     return code == TSR_EVERSION || (is_metadef(r) && code == TSR_EEXIST) ||
            ((is_metadef(r) || identity) && code == TSR_ENOENT) ||
-           ((is_replace(r) || is_undeletion(r)) && replace_was_raced(code));
+           (looks_again(r) && replace_was_raced(code));
 }
 
 /* Whether the caller could have made such a change at all. Outcomes of the first release do not
@@ -231,8 +237,8 @@ static void answer_again(struct api_req *r, int code, const json_t *result)
     const json_t *answer = image_result_answer(result);
     const char *what = r->segments.count >= 4 ? r->segments.segment[3] : "";
     bool removal = http_method(r->http) == HTTP_METHOD_DELETE;
-    bool body = http_method(r->http) == HTTP_METHOD_PATCH || strcmp(what, "members") == 0 ||
-                is_replace(r) || is_undeletion(r);
+    bool body =
+        http_method(r->http) == HTTP_METHOD_PATCH || strcmp(what, "members") == 0 || looks_again(r);
     json_t *shown = body && !removal ? image_replay(result) : NULL;
     bool import = strcmp(what, "import") == 0 || strcmp(what, "locations") == 0;
     if (code != 0) {
@@ -286,16 +292,26 @@ bool api_replay(struct api_req *r)
         return false; /* the log returns the recorded answer of a create */
     }
     int rv = recorded(r, view, &code, &result);
-    bool unfinished =
-        rv == 0 && code == 0 && is_replace(r) && replace_left_rival(view, &r->caller, result);
+    bool made = rv == 0 && code == 0, switched = made && is_replace(r);
+    json_auto_t *last = made && looks_again(r) ? replace_last_result(view, &r->caller) : NULL;
+    bool undone = switched && replace_gave_way(result, last);
+    bool unfinished = switched && !undone && replace_left_rival(view, &r->caller, result);
     meta_view_close(view);
     if (rv == TSR_EUNPROCESSABLE) {
         api_error(r, rv, NULL);
         return true;
     }
     bool answered = rv == 0 && !unfinished && is_for(r, result);
-    if (answered) {
-        answer_again(r, code, result);
+    if (answered && undone) {
+        api_errorf(r, TSR_ECONFLICT,
+                   "Another image got the name at the same moment, so this one replaces nothing.");
+    } else if (answered) {
+        answer_again(r, code, last != NULL ? last : result);
     }
     return answered;
+}
+
+bool api_replay_at_once(struct api_req *r)
+{
+    return !looks_again(r) && api_replay(r);
 }

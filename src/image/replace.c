@@ -76,6 +76,11 @@ static bool is_overtaken(const json_t *switched, const json_t *record)
            !json_equal(json_object_get(record, "name"), json_object_get(switched, "name"));
 }
 
+static bool same_visibility(const json_t *record, const json_t *other)
+{
+    return json_equal(json_object_get(record, "visibility"), json_object_get(other, "visibility"));
+}
+
 /* A switch that has hidden other versions stands, and the rival is a second match that came after
  * it. Otherwise nothing but its own record has to go back. */
 static int give_way(struct replacement *r, struct meta_view *view, int refusal, json_t *commands,
@@ -119,8 +124,7 @@ static int evaluate(struct replacement *r, json_t *commands, struct err *err)
                        "Image %s is %s. Only an active image can replace other versions.", r->id,
                        json_str(record, "status"));
     }
-    if (!json_equal(json_object_get(record, "visibility"),
-                    json_object_get(r->record, "visibility"))) {
+    if (!same_visibility(record, r->record)) {
         json_decref(r->before); /* giving way would undo somebody's change of its readers */
         r->before = NULL;
     }
@@ -237,6 +241,33 @@ bool replace_left_rival(struct meta_view *view, const struct caller *caller, con
         }
     }
     return false;
+}
+
+json_t *replace_last_result(struct meta_view *view, const struct caller *caller)
+{
+    json_t *last = NULL;
+    for (unsigned n = 0; n < IMAGE_ATTEMPTS; n++) {
+        uint8_t id[COMMAND_ID_SIZE];
+        json_auto_t *result = NULL;
+        int code = 0;
+        image_key_attempt(caller, n, id);
+        if (meta_result_get(view, id, caller->key_fp, &code, &result) != 0) {
+            break;
+        }
+        if (code == 0) {
+            json_decref(last);
+            last = json_incref(result);
+        }
+    }
+    return last;
+}
+
+bool replace_gave_way(const json_t *first, const json_t *last)
+{
+    const json_t *switched = json_obj(notice_result(first), "image");
+    const json_t *record = json_obj(notice_result(last), "image");
+    return switched != NULL && record != NULL &&
+           (is_overtaken(switched, record) || !same_visibility(switched, record));
 }
 
 void replace_versions(struct image_ctx *ctx, const struct caller *caller, const char *id,

@@ -23,6 +23,12 @@ bool replace_was_raced(int status);
  * it, and both are still listed. A repeated request then calls replace_versions, which goes on
  * after the recorded attempts. Images that have got the name since do not count. */
 bool replace_left_rival(struct meta_view *view, const struct caller *caller, const json_t *result);
+/* A switch and an undeletion look once more after their change, and may then make another. This is
+ * a new reference to the last result that is recorded under the caller's key, or NULL. */
+json_t *replace_last_result(struct meta_view *view, const struct caller *caller);
+/* Whether the switch with the @first result was undone by its @last one, because it found a rival
+ * that it may not hide. */
+bool replace_gave_way(const json_t *first, const json_t *last);
 
 /* An image that does not exist yet. */
 struct replace_plan {

@@ -101,7 +101,10 @@ def undeletion_beside_a_publication(site, results):
             hosts[0].must("image", "delete", old)
             switch = pool.submit(hosts[number % 3].call, "POST", f"/v1/images/{new}/replace?name={name}")
             time.sleep(number / 1000)  # each round tries another moment
-            undeletion = hosts[(number + 1) % 3].call("POST", f"/v1/deleted-images/{old}/undelete")
+            request = ("POST", f"/v1/deleted-images/{old}/undelete", None, {"Idempotency-Key": name})
+            undeletion = hosts[(number + 1) % 3].call(*request)
+            results.equal("a repeated undeletion gets the same image", hosts[(number + 2) % 3].call(*request).data,
+                          undeletion.data)
             statuses = [switch.result().status, undeletion.status]
             listed = [image["id"] for image in hosts[0].call("GET", f"/v2/images?name={name}").json()["images"]]
             results.equal("both succeed, and the new version is listed alone", (statuses, listed), ([200, 200], [new]))
@@ -119,8 +122,10 @@ def undeletion_of_a_wider_version(site, results):
             before = hosts[0].call("GET", f"/v2/images/{new}").json()
             undeletion = pool.submit(hosts[(number + 1) % 3].call, "POST", f"/v1/deleted-images/{old}/undelete")
             time.sleep(number / 4000)  # each round tries another moment
-            status = hosts[number % 3].call("POST", f"/v1/images/{new}/replace?name={name}").status
+            switch = ("POST", f"/v1/images/{new}/replace?name={name}", None, {"Idempotency-Key": name})
+            status = hosts[number % 3].call(*switch).status
             results.equal("the undeletion succeeds", undeletion.result().status, 200)
+            results.equal("a repeated switch gets the same status", hosts[(number + 2) % 3].call(*switch).status, status)
             listed = [image["id"] for image in hosts[0].call("GET", f"/v2/images?name={name}").json()["images"]]
             results.check("the name has one match, which the switch's reply tells",
                           (status, listed) in ((200, [new]), (409, [old])), f"{status} {listed}")

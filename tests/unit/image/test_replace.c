@@ -209,6 +209,49 @@ static void a_switch_without_its_look_afterwards_is_unfinished(void **state)
     check(!left_rival(result_at(rival, INT64_MAX)));
 }
 
+/* As a repeated request asks it, with the outcome of the first attempt. */
+static bool gave_way(const struct caller *caller)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *result = NULL;
+    int code = -1;
+    check_ok(meta_view_open(w.meta, &view));
+    check_ok(meta_result_get(view, caller->key_id, caller->key_fp, &code, &result));
+    check_ok(code);
+    json_auto_t *last = replace_last_result(view, caller);
+    return replace_gave_way(result, last);
+}
+
+/* Both switches are applied. A private rival may not hide a public one, so only that gives way. */
+static void the_recorded_attempts_tell_who_gave_way(void **state)
+{
+    (void)state;
+    for (unsigned round = 0; round < 8; round++) {
+        bool renames = (round & 1) != 0, differ = (round & 2) != 0;
+        struct caller callers[] = {w.admin, w.admin};
+        struct answer answers[2] = {0};
+        struct version versions[2];
+        char name[16];
+        (void)snprintf(name, sizeof(name), "n%u", round);
+        meta_amend_with(w.meta, (round & 4) != 0 ? notice_with : NULL);
+        for (size_t i = 0; i < 2; i++) {
+            versions[i] = active(renames ? "build" : name, "p1",
+                                 differ && i == 1 ? "public" : "private", !renames);
+            callers[i].keyed = true;
+            loop_random(w.ctx.loop, callers[i].key_id, sizeof(callers[i].key_id));
+            memset(callers[i].key_fp, 'a', sizeof(callers[i].key_fp) - 1);
+        }
+        for (size_t i = 0; i < 2; i++) {
+            replace_versions(&w.ctx, &callers[i], versions[i].id,
+                             &(struct replace_request){.name = name}, answer_cb, &answers[i]);
+        }
+        check_int(finish(&answers[0]), differ ? TSR_ECONFLICT : 0);
+        check_ok(finish(&answers[1]));
+        check_int(gave_way(&callers[0]), differ);
+        check(!gave_way(&callers[1]));
+    }
+}
+
 static void the_webhook_hears_of_each_version_and_member(void **state)
 {
     (void)state;
@@ -240,4 +283,5 @@ TEST_MAIN(with(one_change_hides_only_the_owners_namesakes),
           with(more_namesakes_than_a_page_are_hidden),
           with(one_version_stays_listed_when_rivals_race),
           with(a_switch_without_its_look_afterwards_is_unfinished),
+          with(the_recorded_attempts_tell_who_gave_way),
           with(the_webhook_hears_of_each_version_and_member))

@@ -265,5 +265,7 @@ bool api_key_set(struct api_req *r);
 bool api_replay(struct api_req *r);
 /* The same before a barrier, for the requests whose first change tells their answer. */
 bool api_replay_at_once(struct api_req *r);
+/* Whether this host knows an outcome under the request's key. */
+bool api_is_repeated(struct api_req *r);
 
 #endif

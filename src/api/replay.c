@@ -294,7 +294,7 @@ bool api_replay(struct api_req *r)
     int rv = recorded(r, view, &code, &result);
     bool made = rv == 0 && code == 0, switched = made && is_replace(r);
     json_auto_t *last = made && looks_again(r) ? replace_last_result(view, &r->caller) : NULL;
-    bool undone = switched && replace_gave_way(result, last);
+    bool undone = switched && replace_gave_way(view, &r->caller);
     bool unfinished = switched && !undone && replace_left_rival(view, &r->caller, result);
     meta_view_close(view);
     if (rv == TSR_EUNPROCESSABLE) {
@@ -314,4 +314,13 @@ bool api_replay(struct api_req *r)
 bool api_replay_at_once(struct api_req *r)
 {
     return !looks_again(r) && api_replay(r);
+}
+
+bool api_is_repeated(struct api_req *r)
+{
+    meta_view_auto_t *view = NULL;
+    json_auto_t *result = NULL;
+    int code = 0;
+    return r->caller.keyed && meta_view_open(r->o->meta, &view) == 0 &&
+           recorded(r, view, &code, &result) == 0;
 }

@@ -34,7 +34,7 @@ struct replacement {
     json_t *before; /* the record before that change, or NULL if the change has hidden others */
     int refusal;    /* not 0: the change under way gives way to a rival, for the reason in `why` */
     struct err why;
-    unsigned attempts;
+    unsigned attempts, retreats;
     struct meta_submit submit;
     image_cb cb;
     void *arg;
@@ -76,9 +76,12 @@ static bool is_overtaken(const json_t *switched, const json_t *record)
            !json_equal(json_object_get(record, "name"), json_object_get(switched, "name"));
 }
 
-static bool same_visibility(const json_t *record, const json_t *other)
+/* Attempts to give way have command ids of their own, so that the log tells them from a switch. */
+static struct caller with_key_of_retreat(const struct caller *caller)
 {
-    return json_equal(json_object_get(record, "visibility"), json_object_get(other, "visibility"));
+    struct caller retreating = *caller;
+    retreating.key_id[0] ^= 1U;
+    return retreating;
 }
 
 /* A switch that has hidden other versions stands, and the rival is a second match that came after
@@ -124,7 +127,8 @@ static int evaluate(struct replacement *r, json_t *commands, struct err *err)
                        "Image %s is %s. Only an active image can replace other versions.", r->id,
                        json_str(record, "status"));
     }
-    if (!same_visibility(record, r->record)) {
+    if (!json_equal(json_object_get(record, "visibility"),
+                    json_object_get(r->record, "visibility"))) {
         json_decref(r->before); /* giving way would undo somebody's change of its readers */
         r->before = NULL;
     }
@@ -207,7 +211,7 @@ static void attempt(struct replacement *r)
         finish(r, rv, &err);
         return;
     }
-    if (r->attempts == IMAGE_ATTEMPTS) {
+    if (r->attempts + r->retreats == IMAGE_ATTEMPTS) {
         rv = err_set(&err, TSR_ECONFLICT, "Others keep changing the images of this name.");
         finish(r, rv, &err);
         return;
@@ -215,7 +219,12 @@ static void attempt(struct replacement *r)
     json_t *batch = tsr_need(json_pack("{s:s, s:O}", "op", "batch", "commands", commands));
     r->submit =
         (struct meta_submit){.loop = r->ctx->loop, .command = batch, .cb = submitted, .arg = r};
-    (void)change_key(&r->caller, r->attempts++, batch, r->submit.id);
+    if (r->refusal != 0) {
+        const struct caller retreating = with_key_of_retreat(&r->caller);
+        (void)change_key(&retreating, r->retreats++, batch, r->submit.id);
+    } else {
+        (void)change_key(&r->caller, r->attempts++, batch, r->submit.id);
+    }
     meta_submit(r->ctx->meta, &r->submit);
 }
 
@@ -262,12 +271,11 @@ json_t *replace_last_result(struct meta_view *view, const struct caller *caller)
     return last;
 }
 
-bool replace_gave_way(const json_t *first, const json_t *last)
+bool replace_gave_way(struct meta_view *view, const struct caller *caller)
 {
-    const json_t *switched = json_obj(notice_result(first), "image");
-    const json_t *record = json_obj(notice_result(last), "image");
-    return switched != NULL && record != NULL &&
-           (is_overtaken(switched, record) || !same_visibility(switched, record));
+    const struct caller retreating = with_key_of_retreat(caller);
+    json_auto_t *result = replace_last_result(view, &retreating);
+    return result != NULL;
 }
 
 void replace_versions(struct image_ctx *ctx, const struct caller *caller, const char *id,

@@ -26,9 +26,9 @@ bool replace_left_rival(struct meta_view *view, const struct caller *caller, con
 /* A switch and an undeletion look once more after their change, and may then make another. This is
  * a new reference to the last result that is recorded under the caller's key, or NULL. */
 json_t *replace_last_result(struct meta_view *view, const struct caller *caller);
-/* Whether the switch with the @first result was undone by its @last one, because it found a rival
- * that it may not hide. */
-bool replace_gave_way(const json_t *first, const json_t *last);
+/* Whether the switch under the caller's key was undone, because it found a rival that it may not
+ * hide. */
+bool replace_gave_way(struct meta_view *view, const struct caller *caller);
 
 /* An image that does not exist yet. */
 struct replace_plan {

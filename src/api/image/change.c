@@ -16,8 +16,10 @@ static void change_barrier_cb(struct meta_barrier *barrier, int status)
     }
     if (status != 0 && !impossible_path(r)) { /* otherwise the step refuses it for good */
         bool slow = status == TSR_ETIMEOUT || status == TSR_EBUSY;
-        api_errorf(r, slow ? TSR_EBUSY : TSR_ENOQUORUM, "%s Nothing was changed.",
-                   slow ? "The hosts are overloaded." : "The service has no quorum at present.");
+        api_errorf(r, slow ? TSR_EBUSY : TSR_ENOQUORUM, "%s %s",
+                   slow ? "The hosts are overloaded." : "The service has no quorum at present.",
+                   api_is_repeated(r) ? "Repeat the request later to learn how the first one ended."
+                                      : "Nothing was changed.");
         return;
     }
     const struct image_step *step = r->state;

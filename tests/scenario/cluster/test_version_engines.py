@@ -125,7 +125,8 @@ def undeletion_of_a_wider_version(site, results):
             switch = ("POST", f"/v1/images/{new}/replace?name={name}", None, {"Idempotency-Key": name})
             status = hosts[number % 3].call(*switch).status
             results.equal("the undeletion succeeds", undeletion.result().status, 200)
-            results.equal("a repeated switch gets the same status", hosts[(number + 2) % 3].call(*switch).status, status)
+            again = hosts[(number + 2) % 3].call(*switch)
+            results.equal("a repeated switch gets the same status", again.status, status)
             listed = [image["id"] for image in hosts[0].call("GET", f"/v2/images?name={name}").json()["images"]]
             results.check("the name has one match, which the switch's reply tells",
                           (status, listed) in ((200, [new]), (409, [old])), f"{status} {listed}")
@@ -144,6 +145,18 @@ def repeated_undeletion(site, results):
     results.equal("a repeated undeletion gets the first answer", (again.status, again.data), (200, first.data))
 
 
+def repeated_switch_without_quorum(site, results):
+    hosts = site.cluster(3)
+    switch = ("POST", f"/v1/images/{hosts[0].upload(seed=1)[0]}/replace?name=app", None, {"Idempotency-Key": "once"})
+    results.equal("the switch succeeds", hosts[0].call(*switch).status, 200)
+    for host in hosts[1:]:
+        host.kill()
+    again = hosts[0].call(*switch)
+    results.check("a host that cannot know the end of a switch does not deny its change",
+                  again.status == 503 and b"how the first one ended" in again.data, str(again.data))
+
+
 if __name__ == "__main__":
     raise SystemExit(machines.run("version_engines", warming, warming_what_moves, backups,
-                                  undeletion_beside_a_publication, undeletion_of_a_wider_version, repeated_undeletion))
+                                  undeletion_beside_a_publication, undeletion_of_a_wider_version, repeated_undeletion,
+                                  repeated_switch_without_quorum))

@@ -209,24 +209,29 @@ static void a_switch_without_its_look_afterwards_is_unfinished(void **state)
     check(!left_rival(result_at(rival, INT64_MAX)));
 }
 
-/* As a repeated request asks it, with the outcome of the first attempt. */
 static bool gave_way(const struct caller *caller)
 {
     meta_view_auto_t *view = NULL;
-    json_auto_t *result = NULL;
-    int code = -1;
     check_ok(meta_view_open(w.meta, &view));
-    check_ok(meta_result_get(view, caller->key_id, caller->key_fp, &code, &result));
-    check_ok(code);
-    json_auto_t *last = replace_last_result(view, caller);
-    return replace_gave_way(result, last);
+    return replace_gave_way(view, caller);
+}
+
+/* No result has room for the record then. */
+static void lengthen(struct version v)
+{
+    static char text[70000];
+    memset(text, 'x', sizeof(text) - 1);
+    apply(json_pack("{s:s, s:s, s:{s:s}}", "op", "image.update", "id", v.id, "props_set", "notes",
+                    text));
+    json_auto_t *record = world_record(&w, v.id);
+    check_str(json_str(json_obj(record, "props"), "notes"), text);
 }
 
 /* Both switches are applied. A private rival may not hide a public one, so only that gives way. */
 static void the_recorded_attempts_tell_who_gave_way(void **state)
 {
     (void)state;
-    for (unsigned round = 0; round < 8; round++) {
+    for (unsigned round = 0; round < 16; round++) {
         bool renames = (round & 1) != 0, differ = (round & 2) != 0;
         struct caller callers[] = {w.admin, w.admin};
         struct answer answers[2] = {0};
@@ -237,6 +242,9 @@ static void the_recorded_attempts_tell_who_gave_way(void **state)
         for (size_t i = 0; i < 2; i++) {
             versions[i] = active(renames ? "build" : name, "p1",
                                  differ && i == 1 ? "public" : "private", !renames);
+            if ((round & 8) != 0) {
+                lengthen(versions[i]);
+            }
             callers[i].keyed = true;
             loop_random(w.ctx.loop, callers[i].key_id, sizeof(callers[i].key_id));
             memset(callers[i].key_fp, 'a', sizeof(callers[i].key_fp) - 1);
@@ -247,6 +255,8 @@ static void the_recorded_attempts_tell_who_gave_way(void **state)
         }
         check_int(finish(&answers[0]), differ ? TSR_ECONFLICT : 0);
         check_ok(finish(&answers[1]));
+        check_ok(switch_to(active(name, "p1", "public", true),
+                           (struct replace_request){.visibility = "public"}));
         check_int(gave_way(&callers[0]), differ);
         check(!gave_way(&callers[1]));
     }

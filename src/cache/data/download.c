@@ -9,6 +9,7 @@
 #include "cache/data/transfer.h"
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
+#include "tessera/http/proxy.h"
 #include "tessera/sys/net.h"
 
 #define NO_SOURCE "No image host answers, and this cache does not have the data."
@@ -54,6 +55,7 @@ static void send_head(const struct download *d)
     metric_add(METRIC_cache_offline_total, d->offline ? 1 : 0);
     conn_limit_unsent(http_conn(d->req), REPLICA_UNSENT_BYTES);
     http_set_header(d->req, "Accept-Ranges", "bytes");
+    http_set_header(d->req, HTTP_PROXY_IMAGE_HEADER, d->image);
     http_begin(d->req, h->partial ? 206 : 200, "application/octet-stream", h->length);
 }
 

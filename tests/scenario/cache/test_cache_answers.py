@@ -48,6 +48,7 @@ def requests():
             "/v2/images/{image}/file/", "//v2/images/{image}/file", "/v2/images/{image}/%66ile", "/v2/images/%zz", "/v2/images?name=%ff", "*",
             "https://named.example:1/versions", "https://named.example:1/v2/images/{image}/file", "/healthcheck", "/v1/join-cluster")):
         yield f"{method} {path} HTTP/1.1", [TOKEN], b""
+    yield "GET /v2/images/{capitals}/file HTTP/1.1", [TOKEN], b""
     for hosts in (["Host: not valid"], ["Host:"], ["Host: a", "Host: b"]):
         yield "GET /versions HTTP/1.1", hosts, b""
 
@@ -97,6 +98,7 @@ def test(cluster, results):
     with caches.Cache(cluster, "hv1") as cache, cache.client() as through, lib.Client(cluster, "host1") as direct:
         image = upload(direct, DATA)
         names = {"image": image, "token": cluster.token("host1"), "etag": direct.call("HEAD", f"/v2/images/{image}/file").headers["ETag"]}
+        names["capitals"] = image.upper()
         statuses, different = set(), 0
         for request in requests():
             wanted, got = (outcome(client, direct, request, names) for client in (direct, through))

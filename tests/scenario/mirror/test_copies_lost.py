@@ -56,13 +56,20 @@ def many_losses(source, target, results):
     results.equal("it names all of them, and no other image", set(objections), lost)
 
 
+def stop_only_holder(cluster, data):
+    """The host that received the data may keep its pieces for a while, and would make a replica of them."""
+    others = [cluster.host(name)["data_dir"] for name in ("host1", "host2")]
+    lost_chunks.remove(others, hashlib.sha256(data).hexdigest())
+    cluster.stop("host3")
+
+
 def host_away(source, target, results):
     """Only host3 stores data."""
     for name in ("host1", "host2"):
         target.cluster.tessera("host1", "drain", name, "--yes")
     migrated, config = upload(source, "migrated", b"migrated"), clouds(target.cluster.dir, old=source.cluster.rc("admin"))
     results.equal("an image is migrated to a single host", migrate(target.cluster, config)[0], 0)
-    target.cluster.stop("host3")
+    stop_only_holder(target.cluster, b"migrated")
     lib.wait_for(lambda: target.must("GET", "/v1/image-faults")["unavailable"], 60)
     code, objections = checked(target, config)
     results.equal("the check fails while that host is away", (code, list(objections)), (1, [migrated]))
@@ -71,7 +78,7 @@ def host_away(source, target, results):
     results.check("it passes when the host is back", lib.wait_until(lambda: checked(target, config) == (0, {}), 60))
     mirrored = upload(source, "mirrored", b"mirrored", tags=["second-site"])
     results.equal("another image is mirrored", Mirror(source.cluster, target.cluster, source.cluster.host("host1")["api_url"]).run("--tag", "second-site")[0], 0)
-    target.cluster.stop("host3")
+    stop_only_holder(target.cluster, b"mirrored")
     lib.wait_for(lambda: mirrored in target.must("GET", "/v1/image-faults")["unavailable"], 60)
     result = json.loads(remedy.on(target.cluster, "host1", "mirror", "promote", "--all", "--yes", "-o", "json").stdout)
     results.equal("a failover promotes it without its host", result["promoted"], [mirrored])

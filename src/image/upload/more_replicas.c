@@ -85,8 +85,8 @@ static void find_others(const struct pipeline *p, struct others *out)
     out->count = out->full = out->target_count = 0;
     for (size_t n = 0; n < 2 * known; n++) {
         const struct placement_host *h = &hosts[n < known ? n : n - known];
-        bool unable =
-            !placement_is_open(h) || (h->cannot.store && (!h->up || reports_unable(p, h->id)));
+        bool unable = !placement_is_open(h) ||
+                      (h->cannot.store && (!placement_receives(h) || reports_unable(p, h->id)));
         if (unable != (n >= known) || !lacks_replica(p, h) || is_diskless(p, h->id)) {
             continue;
         }

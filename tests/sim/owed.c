@@ -265,13 +265,16 @@ static void forget(struct world *w, struct debt *debt, unsigned hosts)
 static void note_early_damage(struct world *w, struct debt *debt, uint64_t began_ms)
 {
     uint64_t offered_ms = w->images[debt->image].offered_ms;
-    if (offered_ms != 0 && !more_copies_than(w, content_blobs(debt->content)[0], 0)) {
+    bool has_manifest = more_copies_than(w, content_blobs(debt->content)[0], 0);
+    if (offered_ms != 0 && !has_manifest) {
         began_ms = offered_ms;
     }
     json_auto_t *image = record_of(w, debt);
     unsigned lost = 0, held = 0, went_back = 0;
     for (unsigned n = 1; image != NULL && n <= w->host_count; n++) {
-        if (w->hosts[n].spoiled_ms >= began_ms && record_present(image, n)) {
+        /* By now the host may have reported that its replica is missing. */
+        bool had_it = record_present(image, n) || (!has_manifest && record_placed(image, n));
+        if (w->hosts[n].spoiled_ms >= began_ms && had_it) {
             unsigned now = good_on(&w->hosts[n], debt->content);
             lost |= ~now;
             debt->nameless |= (now & 1) == 0 ? now : 0;

@@ -63,14 +63,6 @@ static bool has_a_say(struct cluster *c, const struct host *host)
            (!c->leader || health_fresh(c, host->id));
 }
 
-/* A firewall that has cost this host its quorum may drop clients too, and nobody can tell it. A
- * takeover does not change that, but of the other host's ports only the API still shows it. */
-static bool may_be_shut_in(struct cluster *c)
-{
-    return state_ready(c) ? endpoint_in_use(c->o.endpoint) && reach_is_filtered(c, REACH_API)
-                          : reach_is_filtered(c, REACH_DATA);
-}
-
 /* @silent: no neighbour answers @host, which counts if no other image host can try it. */
 static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t host, bool silent)
 {
@@ -94,7 +86,9 @@ static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t hos
             tried = tried || (!endpoint_unfit(c, other.id) && !reach_cut(c, other.id));
         }
     }
-    bool shut_in = host == c->o.self && may_be_shut_in(c);
+    /* A firewall that has cost this host its quorum may drop clients too, and nobody can tell it.
+     */
+    bool shut_in = host == c->o.self && !state_ready(c) && reach_is_filtered(c, REACH_DATA);
     return alone ? was_missed(c, host) || shut_in || silent : tried;
 }
 

@@ -142,7 +142,7 @@ static void on_fatal(void *host, int code, const char *reason)
                    err_name(code));
     }
     if (w->rolled_back && code == TSR_ECORRUPT) {
-        w->histories_met = w->two_histories || w->voted_twice;
+        w->histories_met = w->two_histories || (w->voted_twice && !h->rotten);
     }
     h->process->events.on_fatal(host, code, reason);
 }

@@ -272,9 +272,9 @@ static void note_early_damage(struct world *w, struct debt *debt, uint64_t began
     json_auto_t *image = record_of(w, debt);
     unsigned lost = 0, held = 0, went_back = 0;
     for (unsigned n = 1; image != NULL && n <= w->host_count; n++) {
-        /* By now the host may have reported that its replica is missing. */
-        bool had_it = record_present(image, n) || (!has_manifest && record_placed(image, n));
-        if (w->hosts[n].spoiled_ms >= began_ms && had_it) {
+        /* A host that went back may have reported by now that its replica is missing. */
+        bool erased = !has_manifest && record_placed(image, n) && w->hosts[n].forgot_ms >= began_ms;
+        if (w->hosts[n].spoiled_ms >= began_ms && (record_present(image, n) || erased)) {
             unsigned now = good_on(&w->hosts[n], debt->content);
             lost |= ~now;
             debt->nameless |= (now & 1) == 0 ? now : 0;

@@ -16,6 +16,7 @@
 #include "cluster/probes/virtual_probe.h"
 #include "cluster/state.h"
 #include "tessera/base/need.h"
+#include "tessera/cluster/generation.h"
 #include "tessera/sys/arrivals.h"
 #include "tessera/sys/transfers.h"
 
@@ -63,8 +64,9 @@ static bool has_a_say(struct cluster *c, const struct host *host)
            (!c->leader || health_fresh(c, host->id));
 }
 
-/* @silent: no neighbour answers @host, which counts if no other image host can try it. */
-static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t host, bool silent)
+/* @doubted: @host has signs of its own that clients may not reach it. They count if no other image
+ * host can try it. */
+static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t host, bool doubted)
 {
     bool tried = false, alone = true;
     if (api_reached_by_clients(c, host)) {
@@ -89,13 +91,31 @@ static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t hos
     /* A firewall that has cost this host its quorum may drop clients too, and nobody can tell it.
      */
     bool shut_in = host == c->o.self && !state_ready(c) && reach_is_filtered(c, REACH_DATA);
-    return alone ? was_missed(c, host) || shut_in || silent : tried;
+    return alone ? was_missed(c, host) || shut_in || doubted : tried;
+}
+
+/* A takeover brings the quorum back, but it does not open the firewall that has cost this host its
+ * quorum. The first client proves that the firewall spares the API. */
+static bool took_over_behind_firewall(struct cluster *c, const struct hosts *hosts)
+{
+    const struct generation *newest = &cluster_lineage(c)->list[0];
+    if (!newest->takeover || newest->host != c->o.self || !endpoint_in_use(c->o.endpoint) ||
+        transfers_answered_within(cluster_now(c) - c->started_ms)) {
+        return false;
+    }
+    hosts_each(other, hosts) {
+        if (other->left_behind && reach_port_filtered(c, other->id, REACH_DATA)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
-    return virtual_probe_is_unanswered(c, host) ||
-           is_missed(c, hosts, host, host == c->o.self && client_network_seems_lost(c));
+    bool doubted =
+        host == c->o.self && (client_network_seems_lost(c) || took_over_behind_firewall(c, hosts));
+    return virtual_probe_is_unanswered(c, host) || is_missed(c, hosts, host, doubted);
 }
 
 /* Only clients of the virtual IP are noticed, so without one nothing would end that memory. */

@@ -169,14 +169,16 @@ static bool only_seems_down(struct cluster *c, const struct host *host)
 }
 
 /* That a host which is really down does not answer is no firewall's fault. Its port for consensus
- * is still tried, for only_seems_down, but the misses of that time do not count. */
+ * is still tried, for only_seems_down, and so is the data port of one that was left behind, for
+ * reach_port_filtered. But the misses of that time do not count. */
 static void probe_port(struct cluster *c, const struct host *host, enum reach_port port)
 {
     char url[300];
     uint64_t key = key_of(host->id, port);
     const char *address = port == REACH_DATA ? host->peer_address : host->raft_address;
     bool counts = host->state == HOST_UP || (port == REACH_DATA && only_seems_down(c, host));
-    bool tried = counts || (port == REACH_CONSENSUS && host->state == HOST_DOWN);
+    bool tried =
+        counts || (host->state == HOST_DOWN && (port == REACH_CONSENSUS || host->left_behind));
     if (tried && address[0] != '\0') {
         (void)snprintf(url, sizeof(url), "tls://%s", address);
         probe(c, key, url);
@@ -278,6 +280,12 @@ bool reach_is_filtered(struct cluster *c, enum reach_port port)
         }
     }
     return false;
+}
+
+bool reach_port_filtered(struct cluster *c, uint64_t host, enum reach_port port)
+{
+    const struct port_probe *r = probe_of(c, key_of(host, port));
+    return r != NULL && r->filtered;
 }
 
 bool reach_blames(struct cluster *c, uint64_t host)

@@ -24,6 +24,8 @@ bool reach_cut(struct cluster *c, uint64_t host); /* according to the leader */
 bool reach_port_missed(struct cluster *c, uint64_t host, enum reach_port port); /* by this host */
 /* Whether this host's own firewall keeps it from that port of some other host. */
 bool reach_is_filtered(struct cluster *c, enum reach_port port);
+/* Whether it stopped the last attempt at that port of @host, which may be down. */
+bool reach_port_filtered(struct cluster *c, uint64_t host, enum reach_port port);
 /* Like reach_missed, unless this host's own firewall explains that. */
 bool reach_blames(struct cluster *c, uint64_t host);
 bool reach_report_blames(const json_t *report, uint64_t host); /* the same for another host */

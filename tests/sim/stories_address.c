@@ -1,9 +1,12 @@
 /* What the cluster's own reactions cost its clients. A transfer runs at the virtual IP, and
  * address.c fails the run if its host resets it or another host takes the address. */
+#include <string.h>
+
 #include "cluster/endpoint/endpoint.h"
 #include "cluster/members/pair.h"
 #include "fault.h"
 #include "story.h"
+#include "strikes.h"
 
 enum { LOOK_MS = 100, STEP_MS = 60000, EVENTS = 5, CELL_MS = 10000 };
 
@@ -237,4 +240,37 @@ void story_late_heartbeats(struct world *w)
     net_cut_silently(w, leader, follower);
     world_for(w, PAIR_FIRST_TURN_MS + 28000);
     story_expect(w, pair_fence_calls(w) >= 4); /* of five turns, the follower may skip one */
+}
+
+void story_one_hook(struct world *w)
+{
+    w->hooks = 1 << 2;
+}
+
+static bool second_has_taken_over(struct world *w)
+{
+    return host_leader(w) == &w->hosts[2] && w->hosts[2].lineage.count > 0;
+}
+
+static bool says_yes_to_clients(struct sim_host *h)
+{
+    json_auto_t *status = story_result(h, "status", json_object());
+    const char *answer = json_str(json_obj(json_obj(status, "service"), "address"), "answer");
+    story_expect(h->w, answer != NULL);
+    return strcmp(answer, "yes") == 0;
+}
+
+/* The host with the only hook drops all three ports in both directions, and takes over. Its status
+ * must not say yes until the firewall is open, and must say so afterwards. */
+void story_takeover_behind_firewall(struct world *w)
+{
+    struct sim_host *h = &w->hosts[2];
+    (void)begin(w);
+    strike_firewall(h, FIREWALL_RULES_MAX);
+    story_expect(w, world_wait(w, second_has_taken_over, LOOK_MS, STEP_MS));
+    world_for(w, 5000);
+    story_expect(w, !says_yes_to_clients(h));
+    strike_firewall(h, 0);
+    world_for(w, 5000);
+    story_expect(w, says_yes_to_clients(h));
 }

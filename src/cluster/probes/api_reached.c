@@ -96,14 +96,15 @@ static bool is_missed(struct cluster *c, const struct hosts *hosts, uint64_t hos
 
 /* A takeover brings the quorum back, but it does not open the firewall that has cost this host its
  * quorum. The first client proves that the firewall spares the API. */
-static bool took_over_behind_firewall(struct cluster *c, const struct hosts *hosts)
+bool api_reached_took_over_behind_firewall(struct cluster *c)
 {
     const struct generation *newest = &cluster_lineage(c)->list[0];
+    hosts_auto_t *records = NULL; /* the hosts of a status do not say which was left behind */
     if (!newest->takeover || newest->host != c->o.self || !endpoint_in_use(c->o.endpoint) ||
-        transfers_answered_within(cluster_now(c) - c->started_ms)) {
+        transfers_answered_within(cluster_now(c) - c->started_ms) || hosts_read(c, &records) != 0) {
         return false;
     }
-    hosts_each(other, hosts) {
+    hosts_each(other, records) {
         if (other->left_behind && reach_port_filtered(c, other->id, REACH_DATA)) {
             return true;
         }
@@ -113,8 +114,8 @@ static bool took_over_behind_firewall(struct cluster *c, const struct hosts *hos
 
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host)
 {
-    bool doubted =
-        host == c->o.self && (client_network_seems_lost(c) || took_over_behind_firewall(c, hosts));
+    bool doubted = host == c->o.self &&
+                   (client_network_seems_lost(c) || api_reached_took_over_behind_firewall(c));
     return virtual_probe_is_unanswered(c, host) || is_missed(c, hosts, host, doubted);
 }
 

@@ -21,5 +21,8 @@ uint64_t api_reached_handshake_age_ms(const json_t *report, uint64_t otherwise);
 /* Whether hosts on the clients' network have tried to reach @host, and neither they nor a client
  * have succeeded lately. The fault may be at either end. */
 bool api_reached_by_nobody(struct cluster *c, const struct hosts *hosts, uint64_t host);
+/* Whether this host has taken over, its own firewall still keeps it from the other host's data
+ * port, and no client has come since it started. */
+bool api_reached_took_over_behind_firewall(struct cluster *c);
 
 #endif

@@ -31,6 +31,26 @@ static const struct host *holder_of(struct cluster *c, const struct hosts *hosts
     return is_known ? hosts_by_id(hosts, lease_holder(c)) : NULL;
 }
 
+static const char *unreached_remedy(struct cluster *c, const struct hosts *hosts,
+                                    const struct host *holder)
+{
+    bool alone = holder->id == c->o.self;
+    hosts_each(other, hosts) { /* the address could move there */
+        bool is_up = other != holder && other->role == HOST_IMAGE && other->state == HOST_UP;
+        alone = alone && !(is_up && state_ready(c));
+    }
+    if (alone && api_reached_took_over_behind_firewall(c)) {
+        return "This host's own firewall keeps it from the other host's data port, and may shut "
+               "clients out too. Open the ports in docs/network.md.";
+    }
+    if (alone && client_network_seems_lost(c)) {
+        return "No machine on the clients' network answers this host. Check its VLAN, or bring "
+               "another image host back.";
+    }
+    return "Check the clients' network at each host, because the fault may be at either end. If it "
+           "is at this one, run `tessera admin-endpoint move`.";
+}
+
 void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *hosts)
 {
     const struct host *holder = hosts_by_id(hosts, lease_holder(c));
@@ -45,17 +65,7 @@ void evidence_warnings(struct cluster *c, json_t *list, const struct hosts *host
         "host %s has the virtual IP, but no other host can connect to its API, and no client has "
         "lately",
         holder->name);
-    bool lost = holder->id == c->o.self && client_network_seems_lost(c);
-    hosts_each(other, hosts) { /* the address could move there */
-        bool is_up = other != holder && other->role == HOST_IMAGE && other->state == HOST_UP;
-        lost = lost && !(is_up && state_ready(c));
-    }
-    json_set_str(
-        warning, "remedy",
-        lost ? "No machine on the clients' network answers this host. Check its VLAN, or "
-               "bring another image host back."
-             : "Check the clients' network at each host, because the fault may be at either "
-               "end. If it is at this one, run `tessera admin-endpoint move`.");
+    json_set_str(warning, "remedy", unreached_remedy(c, hosts, holder));
 }
 
 /* --- from one entry host -------------------------------------------------------------------- */

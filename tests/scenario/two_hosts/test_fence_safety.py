@@ -1,5 +1,6 @@
 """Fencing that would do harm, with two hosts in network namespaces: a host without a link or a usable image disk, a hook that says "off" about a host that
 runs, and agents that do not switch the power or need more time."""
+import functools
 import os
 import pathlib
 import tempfile
@@ -132,12 +133,14 @@ def both_vlans_lost(lab, results):
     results.equal("the healthy host switches off the one that only has its carrier left", (fenced(lab), takeovers(lab)), ([one.name], [0, 1]))
 
 
+def address_answer_becomes(lab, member, answer, seconds):
+    return lib.wait_until(lambda: (lab.status(member.name) or {}).get("service", {}).get("address", {}).get("answer") == answer, seconds, 0.3)
+
+
 def survivor_without_vlan(lab, results):
     """After a takeover, no other host can try the survivor's API. No client comes either."""
-    def says(answer, seconds):
-        return lib.wait_until(lambda: (lab.status(one.name) or {}).get("service", {}).get("address", {}).get("answer") == answer, seconds, 0.3)
-
     one, two = lab.members
+    says = functools.partial(address_answer_becomes, lab, one)
     arm(lab)
     two.process.kill()
     cables(two, "down", "c")
@@ -202,6 +205,23 @@ def only_hook_is_full(lab, results):
     results.check("it takes over when the other one dies", lib.wait_until(lambda: takeovers(lab) == [1, 0], 90, 0.2))
 
 
+def only_hook_behind_firewall(lab, results):
+    one, two = lab.members
+    says = functools.partial(address_answer_becomes, lab, one)
+    two.settings = {"fence_hook": ""}
+    restart(lab, two)
+    arm(lab, one, two)
+    rules = [[chain, "!", side, "lo", "-p", "tcp", "--dport", "9292:9294", "-j", "DROP"] for chain, side in (("INPUT", "-i"), ("OUTPUT", "-o"))]
+    for rule in rules:
+        one.inside("iptables", "-w", "-A", *rule)
+    lib.wait_for(lambda: (status := lab.status(one.name)) and status["ready"] and "NEW_GENERATION" in str(status["warnings"]), 120, 0.2)
+    results.check("after a takeover behind its own firewall, a host doubts that clients reach it", says("partly", 30) and not says("yes", 10))
+    results.check("and the remedy names that firewall", "own firewall" in str(lab.status(one.name)["warnings"]))
+    one.inside("iptables", "-w", "-D", *rules[0])
+    lab.authenticate("virtual", timeout=10)
+    results.check("the first client ends the doubt, although the data port is still blocked", says("yes", 30))
+
+
 def without_image_disk(lab, results):
     one, two = lab.members
     arm(lab)
@@ -233,7 +253,7 @@ def main():
         return results.close()
     children = []
     for case in (false_off, cable_out, direct_cable, fabric_agent, broken_during_a_call, both_vlans_lost, survivor_without_vlan,
-                 first_is_full, only_hook_is_full, without_image_disk):  # they mostly wait
+                 first_is_full, only_hook_is_full, only_hook_behind_firewall, without_image_disk):  # they mostly wait
         if (pid := os.fork()) == 0:
             raise SystemExit(run_case(case))
         children.append(pid)

@@ -239,7 +239,7 @@ def identity_is_away(s):
         door.outage = 100
         code, _, err = s.through(door, "image", "list")
     s.results.check("a short command says that it is away", code == 4 and "cannot be renewed now: played outage" in err, f"{code} {err}")
-    for words in (("image", "list"), ("image", "download", "image0", "--file", "never"), ("image", "export", "image0", "never")):
+    for words in (("image", "list"), ("image", "download", "image0", "--file", "never"), ("image", "export", "image0", "unexported")):
         with Door(s.library, "GET /v2/images") as door:
             door.outage, door.outage_status = 1000, 404
             code, _, err = s.through(door, *words)
@@ -249,7 +249,7 @@ def identity_is_away(s):
 
 def changed_passwords(s):
     for name, cluster, at, words in (("uploader", s.busy, "PUT /v1/uploads/.*/pieces", ("image", "upload", "large", "--name", "never")),
-                                     ("downloader", s.library, "GET .*/file", ("image", "download", "image0", "--file", "never")),
+                                     ("downloader", s.library, "GET .*/file", ("image", "download", "image0", "--file", "unfinished")),
                                      ("saver", s.library, "GET /v1/backup/images/", ("backup", "create", "unsaved", "--data", "--init"))):
         login, change = s.user(cluster, name)
         with Door(cluster, at, then=change) as door:

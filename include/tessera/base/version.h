@@ -8,7 +8,7 @@
 extern const char tsr_version[];
 
 /* The oldest release whose hosts may be in one cluster with this one. */
-#define VERSION_OLDEST_PEER "2.0.0"
+#define VERSION_OLDEST_PEER "2.1.0"
 /* Whether @version is before that. NULL or an empty text says nothing, and so gives false. */
 bool version_is_too_old(const char *version);
 

@@ -22,7 +22,7 @@
       "gone for good.",                                                                            \
       "Start %s", "systemctl start tesserad")                                                      \
     X(HOST_TOO_OLD, WARNING,                                                                       \
-      "A host runs a version before 2.0.0, which may not run beside this one. It gets neither "    \
+      "A host runs a version before 2.1.0, which may not run beside this one. It gets neither "    \
       "new images nor the virtual IP.",                                                            \
       "Install this version on that host, and restart it.", "Upgrade %s", "tessera host list")     \
     X(STARTING, WARNING,                                                                           \

@@ -10,9 +10,9 @@ import tempfile
 import lib
 
 # The releases that may run beside this one. Of earlier ones, the tests have only the data (stored.py).
-RELEASES = {"2.0.0": "698c9f93"}
+RELEASES = {"2.1.0": "14ad4db0"}
 PREVIOUS = list(RELEASES)[-1]
-OLDER = "1.1.0"  # too old to run beside this release
+OLDER = "2.0.0"  # too old to run beside this release
 PROGRAMS = ("tesserad", "tessera")
 GIT = ("git", f"--git-dir={lib.ROOT}/.git")
 

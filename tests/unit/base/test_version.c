@@ -6,10 +6,10 @@
 static void versions_are_compared_by_their_numbers(void **state)
 {
     (void)state;
-    static const char *const too_old[] = {"0.1.0", "0.10.0", "1.0.0",
-                                          "1.1.0", "1.10.0", "1.1.0+git3001.1a2b3c4d"};
+    static const char *const too_old[] = {
+        "0.1.0", "0.10.0", "1.0.0", "1.10.0", "2.0.0", "2.0.1", "2.0.0+git3001.1a2b3c4d"};
     static const char *const fit[] = {
-        "2.0.0", "2.0.0+git3001.1a2b3c4d", "2.0.1", "2.10.0", "10.0.0", tsr_version};
+        "2.1.0", "2.1.0+git3001.1a2b3c4d", "2.1.1", "2.10.0", "10.0.0", tsr_version};
     for (size_t i = 0; i < array_len(too_old); i++) {
         check(version_is_too_old(too_old[i]));
     }

@@ -67,10 +67,10 @@ static void a_host_before_the_previous_release_is_refused_and_keeps_its_token(vo
     struct join_token token;
     open_cluster(3);
     check_ok(join_token_parse(token_new("{}"), &token));
-    check_code(admit_as("1.1.0", token.secret, "new", 9294), TSR_ECONFLICT);
-    check(strstr(last.why, "runs version 1.1.0") != NULL);
+    check_code(admit_as("2.0.0", token.secret, "new", 9294), TSR_ECONFLICT);
+    check(strstr(last.why, "runs version 2.0.0") != NULL);
     check_int(applied("host.add"), 0);
-    check_ok(admit_as("2.0.0", token.secret, "new", 9294));
+    check_ok(admit_as("2.1.0", token.secret, "new", 9294));
     service_close();
 }
 

@@ -33,11 +33,11 @@ static void the_status_names_it_until_it_is_upgraded(void **state)
 {
     (void)state;
     service_open(3, 3);
-    runs(3, "1.1.0");
+    runs(3, "2.0.0");
     check_str(json_str(warning_of_age(), "host"), "host3");
     check_str(json_str(warning_of_age(), "text"),
-              "host host3 runs version 1.1.0, which is too old to run beside 9: upgrade it");
-    runs(3, "2.0.0");
+              "host host3 runs version 2.0.0, which is too old to run beside 9: upgrade it");
+    runs(3, "2.1.0");
     check(warning_of_age() == NULL);
     service_close();
 }
@@ -59,7 +59,7 @@ static void it_gets_no_duties_but_its_replicas_can_be_read(void **state)
 {
     (void)state;
     service_open(3, 3);
-    runs(2, "1.1.0");
+    runs(2, "2.0.0");
     check(!may(2, DUTY_RECEIVE));
     check(!may(2, DUTY_RUN_WORK));
     check(may(2, DUTY_SOURCE));
@@ -76,7 +76,7 @@ static void the_admin_endpoint_leaves_it(void **state)
     service_open(3, 3);
     ask("endpoint.move", "{'host':'host2'}");
     check_ok(answered(9000));
-    runs(2, "1.1.0");
+    runs(2, "2.0.0");
     passes(3000);
     check_int(json_int(command("endpoint.grant"), "host", 0), SELF);
     check_str(json_str(command("endpoint.grant"), "reason"),
@@ -88,11 +88,11 @@ static void no_replica_is_placed_on_it_until_it_is_upgraded(void **state)
 {
     (void)state;
     service_open(3, 3);
-    runs(3, "1.1.0");
+    runs(3, "2.0.0");
     image_on(1, 10, "[1,2]");
     passes(60000);
     check_int(applied("image.place"), 0);
-    runs(3, "2.0.0");
+    runs(3, "2.1.0");
     passes(60000);
     check_int(applied("image.place"), 1);
     service_close();
@@ -103,7 +103,7 @@ static void no_replica_is_dropped_in_favour_of_its_own(void **state)
     (void)state;
     struct plan_host hosts[CLUSTER_HOSTS_MAX];
     service_open(3, 3);
-    runs(3, "1.1.0");
+    runs(3, "2.0.0");
     check_int(planner_hosts(w.c, hosts), 3);
     check(hosts[1].sure);
     check(!hosts[2].sure);
@@ -116,7 +116,7 @@ static void as_one_of_two_it_still_takes_the_vote_of_a_host_that_leaves(void **s
 {
     (void)state;
     service_open(2, 2);
-    runs(2, "1.1.0");
+    runs(2, "2.0.0");
     check_int(applied("host.state"), 0);
     ask("host.maintenance", "{'host':'host1','maintenance':true}");
     check_ok(answered(9000));

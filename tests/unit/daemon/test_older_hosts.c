@@ -89,7 +89,7 @@ static void a_running_older_host_prevents_the_first_start(void **state)
     (void)state;
     check_code(starts_beside(OLD_HOST, 0, NULL), TSR_ENOTSUP);
     check(str_starts(err.msg, "host two runs version 1.1.0, which is too old"));
-    check(strstr(err.msg, "Upgrade all hosts to 2.0.0 first, or stop all hosts") != NULL);
+    check(strstr(err.msg, "Upgrade all hosts to 2.1.0 first, or stop all hosts") != NULL);
     check(strstr(err.msg, "data is unchanged") != NULL); /* the message is not cut */
     check_code(starts_beside("{\"hosts\":[" OLD_RECORD "}]}", 0, NULL), TSR_ENOTSUP);
     check_code(starts_beside(OLD_HOST, 0, "1.9.0"), TSR_ENOTSUP);
@@ -99,9 +99,9 @@ static void old_records_of_upgraded_hosts_prevent_nothing(void **state)
 {
     (void)state;
     static const char *const answers[] = {
-        "{\"hosts\":[" OLD_RECORD ",\"report\":{\"version\":\"2.0.0\"}}]}",
-        "{\"hosts\":[" OLD_RECORD "}],\"version\":\"2.0.0\"}",
-        "{\"hosts\":[{\"id\":1,\"version\":\"1.1.0\"},{\"id\":2,\"version\":\"2.0.0\"}]}",
+        "{\"hosts\":[" OLD_RECORD ",\"report\":{\"version\":\"2.1.0\"}}]}",
+        "{\"hosts\":[" OLD_RECORD "}],\"version\":\"2.1.0\"}",
+        "{\"hosts\":[{\"id\":1,\"version\":\"1.1.0\"},{\"id\":2,\"version\":\"2.1.0\"}]}",
     };
     for (size_t i = 0; i < array_len(answers); i++) {
         check_ok(starts_beside(answers[i], 0, NULL));

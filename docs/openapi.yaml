@@ -390,7 +390,7 @@ paths:
             schema:
               type: object
               required: [value]
-              properties: {value: {type: [integer, string, boolean, 'null'], description: 'A text as in the settings file. With null, the settings files apply again. delete_delay takes seconds, or a text such as 7d.'}}
+              properties: {value: {type: [integer, string, boolean, 'null'], description: 'A text as in the settings file. With null, the settings files apply again. A time or size without a unit must be 0, or have four digits (three if the name ends in _ms). delete_delay then counts seconds.'}}
               additionalProperties: false
       responses:
         '204': {description: No content}

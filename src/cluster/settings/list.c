@@ -2,11 +2,13 @@
 #include <string.h>
 
 #include "cluster/settings/settings.h"
+#include "tessera/base/assert.h"
 #include "tessera/model/config.h"
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta/settings.h"
 #include "tessera/model/manifest.h"
+#include "tessera/model/units.h"
 
 json_t *settings_read_for(struct cluster_op *op)
 {
@@ -140,6 +142,16 @@ static void add_limit(struct cluster *c, json_t *row)
     }
 }
 
+/* What the list shows can be set again. */
+static void add_units(json_t *row)
+{
+    static const char *const keys[] = {"value", "file_value"};
+    const struct config_setting *s = config_find_any(json_str(row, "name"));
+    for (size_t i = 0; i < array_len(keys); i++) {
+        json_object_set_new(row, keys[i], units_complete(s, json_object_get(row, keys[i])));
+    }
+}
+
 static void list(struct cluster_op *op, json_t *answers)
 {
     const struct settings_user *user = op->c->o.settings_user;
@@ -161,6 +173,7 @@ static void list(struct cluster_op *op, json_t *answers)
     }
     for (size_t i = 0; i < json_array_size(rows); i++) {
         add_hosts_use(json_array_get(rows, i), record, own, answers);
+        add_units(json_array_get(rows, i));
     }
     op_done(op, 0, json_pack("{s:o,s:o}", "settings", rows, "unanswered", unanswered(answers)),
             NULL);

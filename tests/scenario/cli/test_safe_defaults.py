@@ -20,12 +20,12 @@ def answered(site, answer, *words):
 
 def settings(one, results):
     one.must("config", "set", "delete_delay", "1d")
-    for words in (("7",), ("59",), ()):
+    for words in (("7",), ("999",), ()):
         code, said = one.command("config", "set", "delete_delay", *words)
         results.equal(f"delete_delay {words} is refused",
                       (code, one.must("config", "get", "delete_delay")), (3, "86400"))
         results.check("with what to type instead", (f"{words[0]}d" if words else "config unset") in said, said)
-    for value, seconds in (("7s", "7"), ("60", "60"), ("604800", "604800"), ("0", "0")):
+    for value, seconds in (("7s", "7s"), ("1000", "1000"), ("604800", "604800"), ("0", "0")):
         one.must("config", "set", "delete_delay", value)
         results.equal(f"{value} is accepted", one.must("config", "get", "delete_delay"), seconds)
     said = one.command("config", "get", "fence_timeout_ms")[1]

@@ -114,7 +114,7 @@ def refusals(cluster, admin, results):
         ("import_ports", "443", web),
         ("import_methods", "copy-image", web),
         ("import_methods", "copy-image", lambda c: importing.stage(c, new(c), b"data")),
-        ("image_size_cap", "100", lambda c: c.call("PUT", f"/v2/images/{new(c)}/file", bytes(101), DATA)),
+        ("image_size_cap", "100B", lambda c: c.call("PUT", f"/v2/images/{new(c)}/file", bytes(101), DATA)),
         ("raw_strict", "yes", lambda c: c.call("PUT", f"/v2/images/{new(c)}/file", b"QFI\xfb\0\0\0\3" + bytes(70000), DATA)),
         ("image_tag_quota", "0", lambda c: c.create("refused", tags=["a"])),
         ("image_tag_quota", "0", lambda c: c.call("PUT", f"/v2/images/{new(c)}/tags/a")),

@@ -10,6 +10,8 @@
 #include "tessera/base/hosts.h"
 #include "tessera/base/scoped.h"
 #include "tessera/meta/settings.h"
+#include "tessera/model/duration.h"
+#include "tessera/model/units.h"
 
 /* --- hosts ---------------------------------------------------------------------------------- */
 
@@ -97,7 +99,7 @@ void event_of_host(const struct event_change *c)
     if (joins || text_differs(c, "state")) {
         tell_state(c, &o, name);
     }
-    if (!joins) {
+    if (!joins && !hosts_left(c->next)) { /* a removal also ends a drain, which is no news */
         tell_host_fields(c, &o, name);
     }
 }
@@ -123,47 +125,73 @@ void event_of_endpoint(const struct event_change *c)
     json_decref(record);
 }
 
-static void tell_setting(const struct event_change *c, const char *name, const json_t *value)
+/* Writes a stored value as an operator types it, but without secrets. NULL: there is no value. */
+static const char *as_typed(const char *name, json_t *value, char out[NOTE_NAME])
 {
-    struct event_object o = {.ring = EVENTS_CLUSTER, .type = "setting", .id = name, .name = name};
-    size_t size = 0;
-    char shown[NOTE_NAME], *text = value != NULL ? json_text(value, &size) : NULL;
-    if (text != NULL) {
-        event_tell(c, "setting.changed", &o, "Setting %.128s is now %s for all hosts.", name,
-                   event_name(text, shown));
-    } else {
-        event_tell(c, "setting.changed", &o,
-                   "Setting %.128s was cleared, so the hosts' settings files apply again.", name);
+    const struct config_setting *s = config_find_any(name); /* NULL: it is of a later release */
+    buf_auto_t text = {0};
+    if (json_is_boolean(value)) {
+        return json_is_true(value) ? "yes" : "no";
     }
-    free(text);
+    if (json_is_integer(value) && s != NULL && s->type == CONFIG_DURATION &&
+        json_integer_value(value) >= 0 && json_integer_value(value) <= s->max) {
+        (void)duration_print(&text, json_integer_value(value) * CONFIG_SECOND);
+    } else if (json_is_integer(value)) {
+        (void)buf_printf(&text, "%lld", (long long)json_integer_value(value));
+    } else if (json_is_string(value)) {
+        json_auto_t *whole = s != NULL ? units_complete(s, value) : json_incref(value);
+        char_auto_t *hidden =
+            whole != NULL ? config_hide_secrets(name, json_string_value(whole)) : NULL;
+        const char *quote = s == NULL || s->type >= CONFIG_STRING ? "\"" : "";
+        (void)buf_printf(&text, "%s%s%s", quote, hidden != NULL ? hidden : "***", quote);
+    } else {
+        return NULL;
+    }
+    return event_name(text.data, out);
 }
 
-static void tell_stored_settings(const struct event_change *c)
+static void tell_setting(const struct event_change *c, const char *name, json_t *old, json_t *next)
 {
-    json_t *old = json_obj(c->old, "values"), *next = json_obj(c->next, "values"), *value;
-    const char *name;
-    json_object_foreach(old, name, value)
-    {
-        if (json_object_get(next, name) == NULL) {
-            tell_setting(c, name, NULL);
-        }
+    struct event_object o = {.ring = EVENTS_CLUSTER, .type = "setting", .id = name, .name = name};
+    const struct config_setting *s = config_find_any(name);
+    char old_text[NOTE_NAME], next_text[NOTE_NAME];
+    const char *was = as_typed(name, old, old_text), *is = as_typed(name, next, next_text);
+    const char *unset = s != NULL && config_find(name) == NULL ? s->fallback : NULL;
+    if (json_equal(old, next) || (was == NULL && is == NULL)) {
+        return;
     }
-    json_object_foreach(next, name, value)
-    {
-        if (!json_equal(json_object_get(old, name), value)) {
-            char_auto_t *text = config_hide_secrets(name, json_str_or(next, name, ""));
-            json_auto_t *shown = json_string(text != NULL ? text : "***");
-            tell_setting(c, name, shown);
-        }
+    if (is != NULL) {
+        was = was != NULL ? was : unset;
+        event_tell(c, "setting.changed", &o,
+                   "Setting %.128s is now %s for all hosts, instead of %s.", name, is,
+                   was != NULL ? was : "the value in their settings files");
+    } else if (unset != NULL) {
+        event_tell(c, "setting.changed", &o,
+                   "Setting %.128s was cleared, so it is %s again, instead of %s.", name, unset,
+                   was);
+    } else {
+        event_tell(c, "setting.changed", &o,
+                   "Setting %.128s was cleared, so the hosts' settings files apply again, instead "
+                   "of %s.",
+                   name, was);
     }
 }
 
 void event_of_setting(const struct event_change *c, const char *name)
 {
-    const json_t *value = json_object_get(c->next, "value");
-    if (strcmp(name, SETTINGS_RECORD) == 0) {
-        tell_stored_settings(c);
-    } else if (!json_equal(json_object_get(c->old, "value"), value)) {
-        tell_setting(c, name, value);
+    if (strcmp(name, SETTINGS_RECORD) != 0) {
+        tell_setting(c, name, json_object_get(c->old, "value"), json_object_get(c->next, "value"));
+        return;
+    }
+    json_t *old = json_obj(c->old, "values"), *next = json_obj(c->next, "values"), *value;
+    json_object_foreach(old, name, value)
+    {
+        if (json_object_get(next, name) == NULL) {
+            tell_setting(c, name, value, NULL);
+        }
+    }
+    json_object_foreach(next, name, value)
+    {
+        tell_setting(c, name, json_object_get(old, name), value);
     }
 }

@@ -6,6 +6,8 @@
 #include "meta/events/events.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/scoped.h"
+#include "tessera/meta/usage.h"
+#include "tessera/model/units.h"
 
 /* The column `events` of meta/kinds.h. */
 struct telling {
@@ -93,15 +95,49 @@ static void tell_assignment(const struct event_change *c)
     }
 }
 
+/* Appends a limit of @entry as an operator types it. @unset is what applies if it has none. */
+static void append_limit(struct buf *text, const json_t *entry, int limit, const char *unset)
+{
+    const json_t *value = json_object_get(entry, meta_limit_names[limit]);
+    int64_t number = json_integer_value(value);
+    bool counts_mib = limit == LIMIT_SIZE || limit == LIMIT_STAGE;
+    if (!json_is_integer(value) || number < 0) {
+        (void)buf_append_str(text, number < 0 ? "no limit" : unset);
+    } else if (counts_mib && number <= INT64_MAX / CONFIG_MIB) {
+        (void)units_print_size(text, number * CONFIG_MIB);
+    } else if (limit == LIMIT_STORAGE) {
+        (void)units_print_size(text, number);
+    } else {
+        (void)buf_printf(text, "%lld", (long long)number);
+    }
+}
+
 static void tell_quota(const struct event_change *c)
 {
     char name[NOTE_NAME];
     struct event_object o = {.ring = EVENTS_CLUSTER, .type = "project", .id = c->id};
-    if (strcmp(c->id, "*") == 0) {
-        event_tell(c, "quota.changed", &o, "The quotas of all projects were changed.");
+    bool is_default = strcmp(c->id, meta_quota_all) == 0;
+    const char *unset = is_default ? "no limit" : "the default";
+    buf_auto_t changes = {0};
+    for (int limit = 0; limit < LIMIT_NUMBER; limit++) {
+        const char *key = meta_limit_names[limit];
+        const json_t *was = json_object_get(c->old, key), *is = json_object_get(c->next, key);
+        if (was != is && !json_equal(was, is)) {
+            (void)buf_printf(&changes, "%s%s from ", changes.size > 0 ? ", " : ": ", key);
+            append_limit(&changes, c->old, limit, unset);
+            (void)buf_append_str(&changes, " to ");
+            append_limit(&changes, c->next, limit, unset);
+        }
+    }
+    if (changes.size == 0) {
+        return;
+    }
+    if (is_default) {
+        event_tell(c, "quota.changed", &o, "The default quotas were changed%s.", changes.data);
     } else {
         o.name = name_of(c, DIR_PROJECT, c->id, name);
-        event_tell(c, "quota.changed", &o, "The quotas of project %s were changed.", name);
+        event_tell(c, "quota.changed", &o, "The quotas of project %s were changed%s.", name,
+                   changes.data);
     }
 }
 

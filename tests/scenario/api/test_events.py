@@ -49,7 +49,7 @@ def who_did_what(cluster, results):
     results.check("a setting is changed", code == 0, error)
     setting = told(cluster, "host2", "setting.changed")
     results.check("a setting that was changed over the socket names the host", setting and setting["host"] == "host1" and
-                  setting["text"] == "Setting replicas is now 2 for all hosts.", str(setting))
+                  setting["text"].startswith("Setting replicas is now 2 for all hosts, instead of "), str(setting))
 
 
 def pages(cluster, results):

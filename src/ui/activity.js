@@ -63,7 +63,7 @@ function progress(job) {
   return html`<progress class="disk" max=${job.bytes_total} .value=${done} aria-hidden="true"></progress>${parts.filter(Boolean).join(', ')}`;
 }
 
-const row = (job) => html`<tr>
+const row = (job) => html`<tr data-row=${job.id}>
   <th scope="row" class="text">${job.image_id ? html`<a href=${`#/images/${job.image_id}`}>${cap(nameOf(job))}</a>` : html`<b>${cap(nameOf(job))}</b>`}<small>${job.message}</small></th>
   <td><span class=${`st ${SHAPES[job.state] ?? 'off'}`}>${cap(job.state)}</span></td>
   <td data-label="Progress">${progress(job)}</td>

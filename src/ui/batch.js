@@ -19,7 +19,8 @@ function refusalOf(refused) {
   const gone = `It is no longer ${isDeleted(image) ? 'among the deleted images' : 'there, or no longer yours'}.`;
   const others = refused.length > 1 ? ` (and ${refused.length - 1} more)` : '';
   const message = `${nameOf(image)}: ${error.status === 404 ? gone : error.message}${others}`;
-  const outdated = refused.some(([, one]) => one.status === 412);
+  const statuses = refused.map(([, one]) => one.status);
+  const outdated = statuses.includes(412) || statuses.every((status) => status === 404);
   return error instanceof Failure ? Object.assign(reworded(error, message, error.help), { outdated }) : error;
 }
 

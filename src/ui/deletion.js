@@ -81,7 +81,8 @@ const sparing = (action, question) => (target, then) => {
     const spared = target.filter((i) => ruleFor(i) === rule);
     return leftOut(spared, rule.why(spared.length));
   });
-  const spares = { ...action, fits: (image) => !ruleFor(image), question: (some) => question(some, remark) };
+  const fits = (image) => action.fits(image) && !ruleFor(image);
+  const spares = { ...action, fits, question: (some) => question(some, remark) };
   return images.length ? askToChange(spares, images, then) : show('Nothing to delete', () => remark);
 };
 
@@ -102,6 +103,7 @@ const DELETE = {
 const PURGE = {
   done: 'purged',
   after: afterDeletion,
+  fits: isDeleted,
   call: (image, values, options) => call('DELETE', `/v1/deleted-images/${image.id}`, options),
 };
 

@@ -99,6 +99,9 @@ export async function readDirectory(afresh = false) {
   tell();
 }
 
-/** The project's name if the user may know it, and otherwise its ID. */
-export const projectName = (id) =>
-  directory.projects.get(id)?.label ?? (id === session?.project?.id ? session?.project?.name : id) ?? '';
+/** The project's name if the user may know it, and otherwise its ID. An image's owner may also never have existed. */
+export function projectName(id) {
+  const own = id === session?.project?.id ? session?.project?.name : null;
+  const unknown = id && directory.complete ? `${id} (deleted or unknown)` : id;
+  return directory.projects.get(id)?.label ?? own ?? unknown ?? '';
+}

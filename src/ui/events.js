@@ -37,7 +37,7 @@ function describe(e) {
   const user = [e.user_id && `User ${e.user_id}`, e.project && `in project ${e.project}`].filter(Boolean).join(' ');
   return {
     text: `${renamed ? e.text : withWholeName(e.text, e.object?.name)}${former}${formerName}${endOfId(e)}`,
-    actor: e.actor ?? e.user ?? e.host, // the previous release sends no actor
+    actor: e.actor,
     more: user || (e.host ? 'Somebody used the command on this host, without a login' : ''),
     unsaid: [e.kind, e.request_id, e.object?.id, e.object?.name, e.old?.name, e.old?.owner, e.user_id, e.project],
   };

@@ -20,7 +20,7 @@ export function parsed(text) {
   }
 }
 
-const LOSE_IMAGES = '. To give that data up, remove the host with the command “tessera host remove”';
+const LOSE_IMAGES = '. To give that data up, use the command “tessera host remove” with --lose-images';
 
 /** The hosts' advice names options of the command and fields of the API. The page has its own controls for them. */
 export const PAGE_WORDS = [

@@ -1,8 +1,9 @@
 // The events of one image, for its panel. Only its owner and administrators get any.
 import { call } from './api.js';
+import { smallButton } from './button.js';
 import { row } from './events.js';
 import { onForget } from './session.js';
-import { html, nothing, smallButton, update } from './ui.js';
+import { html, nothing, update } from './ui.js';
 import { optional } from './work.js';
 
 const PAGE = 1000; // events in one request
@@ -20,8 +21,7 @@ async function read(mine) {
   const page = await optional(call('GET', path, { quiet: true }));
   const full = page?.events.length === PAGE;
   Object.assign(mine, { busy: false, at: full ? 0 : Date.now(), after: page?.next ?? mine.after });
-  // A host of the previous release sends the events of all images.
-  const news = (page?.events ?? []).filter((e) => e.object?.id === mine.id || e.images?.includes(mine.id));
+  const news = page?.events ?? [];
   mine.list.unshift(...news.reverse());
   if (news.length || full) {
     update();

@@ -156,10 +156,10 @@ function markedBar() {
 }
 
 function offerNote(image) {
-  const id = ownerOf(image) === image.owner ? nothing : html`<span class="mut">(${image.owner})</span> `;
+  const id = ownerOf(image).includes(image.owner) ? nothing : html`<span class="mut">(${image.owner})</span> `;
   const answers = entriesFor(image, (action) => [ACTIONS.accept, ACTIONS.decline].includes(action));
   const text = html`Project <b dir="auto">${ownerOf(image)}</b> ${id}shares <b>${nameOf(image)}</b> with you.${image.os_hidden ? ` It is hidden, so it is used by its ID, ${image.id}.` : ''}`;
-  return note(text, '', answers.map(([label, run]) => smallButton(label, run)));
+  return note(text, '', answers.map(([label, run]) => smallButton(label, run, `${label} ${nameOf(image)}, ${endOfId(image)}`)));
 }
 
 const offerNotes = () => (now.offers.length ? html`<div class="offers">${now.offers.map(offerNote)}</div>` : nothing);
@@ -239,7 +239,7 @@ function groupRow(group, n) {
   const amount = count(images.length, nounOf(newest));
   const server = newest.instance_name ?? `VM ${String(newest.instance_uuid).slice(0, 8)}`;
   const badges = statesOfGroup(images);
-  return html`<tr class="group" aria-rowindex=${n + 2}>
+  return html`<tr class="group" data-row=${newest.instance_uuid} aria-rowindex=${n + 2}>
     <td class="ck">${boxFor(images, `Select ${amount} of ${name}`)}</td>
     <th scope="row" title=${`${name}, VM ${newest.instance_uuid}`} @click=${onPress(() => toggleGroup(group))}><div>${button(html`<bdi>${name}</bdi>`, () => toggleGroup(group), { look: '', label: `${name}, ${amount}`, expanded: group.open })} <bdi class="mut">${server}</bdi></div
       ><small>${badges.map(([text, shape]) => (shape === 'ok' ? nothing : html`<span class=${`st phone ${shape}`}>${text}</span>`))}</small><small>${amount}, newest ${span((Date.now() - Date.parse(newest.created_at)) / 1000)} ago</small></th>
@@ -277,7 +277,7 @@ function row({ image, inGroup }, n) {
   const name = nameOf(image);
   const [apart, beneath] = [apartFromOthers(image), beneathName(image, inGroup)];
   const label = inGroup ? `${name} of ${dayAndHour(image.created_at)}` : apart && hasNamesake(image) ? `${name}, ${apart}` : name;
-  return html`<tr class=${`${image.id === panelId ? 'sel' : ''} ${inGroup ? 'member' : ''}`} aria-rowindex=${n + 2}>
+  return html`<tr class=${`${image.id === panelId ? 'sel' : ''} ${inGroup ? 'member' : ''}`} data-row=${image.id} aria-rowindex=${n + 2}>
     <td class="ck">${mayMark() && markable(image) ? html`<input type="checkbox" aria-label=${`Select ${label}`} .checked=${marked.has(image.id)} @click=${(e) => toggle(image.id, e)} />` : nothing}</td>
     <th scope="row"><a href=${isDeleted(image) ? nothing : linkTo('images', image.id)} data-id=${image.id} title=${name} aria-label=${label} dir="auto">${cutInMiddle(name)}</a><small><span class=${`st phone ${shape}`}>${word}</span>${apart}${apart && (isDeleted(image) || about(image)) ? ' · ' : ''}${beneath}</small></th>
     <td class="few"><span class=${`st ${shape}`}>${word}</span> ${progress(image)}</td>
@@ -325,20 +325,6 @@ const blocks = new Map(); // number -> tbody
 gaps.forEach((gap) => gap.insertRow().insertCell());
 list_.addEventListener('keydown', arrows);
 
-/** The focus stays with its image when others come or go above it. */
-function keepFocus(draw) {
-  const at = document.activeElement;
-  const linkOf = (row) => row?.querySelector('th a')?.dataset.id;
-  const row = at.closest('.list tbody tr');
-  const link = linkOf(row);
-  const n = row && [...row.querySelectorAll('input, a, summary')].indexOf(at);
-  draw();
-  if (link && linkOf(row) !== link) {
-    const now = list_.querySelector(`[data-id="${link}"]`)?.closest('tr');
-    now?.querySelectorAll('input, a, summary')[n]?.focus();
-  }
-}
-
 function rows(list, from, to) {
   blocks.forEach((body, n) => (n < from || n >= to) && (body.remove(), blocks.delete(n)));
   let after = gaps[1];
@@ -356,7 +342,7 @@ function table(list) {
   const end = Math.max(1, Math.ceil(list.length / BLOCK));
   const from = Math.min(Math.max(0, inWindow[0] - 1), end - 1);
   const to = Math.min(end, inWindow[1] + 2);
-  keepFocus(() => rows(list, from, to));
+  rows(list, from, to);
   [from, end - to].forEach((left, k) => {
     gaps[k].hidden = !left;
     gaps[k].rows[0].cells[0].style.height = `${left * BLOCK * rowHeight}px`;

@@ -12,7 +12,7 @@ import { bones, breakable, copyButton, html, labelled, menu, nothing, problem, s
 import { bytes, count, number } from './words.js';
 import { each, every, optional, throwIfStopped } from './work.js';
 
-const now = { list: null, error: null, turns: 1 };
+const now = { list: null, error: null, turns: 1, places: new Map() };
 let stop_ = () => {};
 onForget(() => (now.list = null));
 
@@ -37,7 +37,14 @@ async function ofAll() {
   const known = new Set([...(directory.embedded ? directory.projects.keys() : []), ...quotas.keys(), ...[...taken.keys()].filter((id) => /^[\w-]{1,64}$/.test(id))]);
   const all = await each([...known], async (id) => ({ id, name: id === 'default' ? 'Default quota' : projectName(id), taken: takenBy(id), ...(quotas.get(id) ?? (await quotaOf(id))) }));
   const room = ({ usage }) => (usage ? usage.size_bytes + usage.stage_bytes : -1);
-  return all.sort((a, b) => (b.taken ?? room(b)) - (a.taken ?? room(a)) || room(b) - room(a));
+  return keepPlaces(all.sort((a, b) => (b.taken ?? room(b)) - (a.taken ?? room(a)) || room(b) - room(a)));
+}
+
+/** Rows must not move under the pointer, so each keeps the place that it first had on this screen. */
+function keepPlaces(projects) {
+  const { places } = now;
+  projects.filter(({ id }) => !places.has(id)).forEach(({ id }) => places.set(id, places.size));
+  return projects.sort((a, b) => places.get(a.id) - places.get(b.id));
 }
 
 async function ofOwn() {
@@ -56,6 +63,7 @@ async function refresh() {
 }
 
 export function start() {
+  Object.assign(now, { list: null, places: new Map() });
   stop_ = every(10000, () => (now.list?.length > 100 && now.turns++ % 6 ? null : refresh())); // many are read once a minute
 }
 export const stop = () => stop_();
@@ -72,9 +80,9 @@ function use(project, key) {
   return html`<td data-label=${label}>${used === undefined ? word(most) : html`<progress class="disk" max=${most || 1} .value=${Math.min(used, most || 1)} aria-hidden="true"></progress><span>${word(used)} of ${word(most)}</span>`}</td>`;
 }
 
-/** Quotas count the size of images. This is what they take of the disks, and the bar compares it with the first project. */
-const spaceTaken = ({ taken }) =>
-  html`<td data-label="Space taken">${taken === null ? '–' : html`<progress class="disk" max=${now.list[0].taken || taken || 1} .value=${taken} aria-hidden="true"></progress><span>${bytes(taken)}</span>`}</td>`;
+/** Quotas count the size of images. This is what they take of the disks, and the bar compares it with the largest project. */
+const spaceTaken = ({ taken }, most) =>
+  html`<td data-label="Space taken">${taken === null ? '–' : html`<progress class="disk" max=${most} .value=${taken} aria-hidden="true"></progress><span>${bytes(taken)}</span>`}</td>`;
 
 // ---- changes ----------------------------------------------------------------------------------
 
@@ -89,6 +97,9 @@ function parseLimit(typed, [label, unit]) {
   const found = (unit ? /^(\d{1,9}(?:\.\d+)?) *(?:([mgt])(?:i?b)?)?$/ : /^(\d{1,12})$/).exec(text);
   if (!found) {
     throw new Failure(`${label}: “${typed}” is not ${unit ? 'a size such as 500M, 10G or 2T' : 'a whole number'}.`);
+  }
+  if (unit && !found[2] && Number(found[1])) {
+    throw new Failure(`${label}: “${typed}” needs a unit, as in ${found[1]}M or ${found[1]}G.`);
   }
   return Math.ceil(Number(found[1]) * (MIB_IN[found[2]] ?? 1));
 }
@@ -111,7 +122,7 @@ function edit(project) {
   const before = (key) => `${limitText(project.own?.[key], LIMITS[key][1])}`;
   ask({
     title: project.id === 'default' ? project.name : `Quota of ${project.name}`,
-    text: html`<p>Sizes take units, such as 500M or 10G. Leave a field empty for the default, or enter “unlimited”.</p>
+    text: html`<p>Sizes need units, such as 500M or 10G. Leave a field empty for the default, or enter “unlimited”.</p>
       <div class="row">${fields.map(([key, [label]], n) => labelled(label, html`<input name=${key} ?autofocus=${!n} autocomplete="off" .value=${before(key)} />`))}</div>`,
     yes: 'Save',
     run: async (typed, signal) => {
@@ -176,11 +187,16 @@ const more = (p) => (directory.embedded && directory.projects.has(p.id) ? menu(`
 const imagesLink = (p) =>
   isAdmin() && p.usage?.images ? html` · <a class="link" href=${formatAddress({ screen: 'images', params: { owner: p.id } })} aria-label=${`Show the images of ${p.name}`}>Images</a>` : nothing;
 
-const row = (p) => html`<tr>
+const row = (p, most) => html`<tr>
   <th scope="row"><b title=${p.name}>${breakable(p.name)}</b><small>${p.id === 'default' ? 'For projects without their own' : html`ID <span class="mono">${p.id}</span> ${copyButton(p.id, `ID of ${p.name}`, 'link')}${imagesLink(p)}`}</small></th>
-  ${isAdmin() ? spaceTaken(p) : nothing}${Object.keys(LIMITS).map((key) => use(p, key))}
+  ${isAdmin() ? spaceTaken(p, most) : nothing}${Object.keys(LIMITS).map((key) => use(p, key))}
   <td class="act">${mayChange() ? html`<span class="acts">${smallButton('Quota…', () => edit(p), `Quota of ${p.name}`)}${more(p)}</span>` : nothing}</td>
 </tr>`;
+
+function rows(projects) {
+  const most = Math.max(1, ...projects.map((p) => p.taken ?? 0));
+  return projects.map((p) => row(p, most));
+}
 
 const addition = () =>
   directory.embedded
@@ -191,6 +207,6 @@ export const view = () => html`<div class="hd"><h1>Projects</h1>${isAdmin() ? ht
   ${now.error?.status || !now.list ? problem(now.error, refresh) : nothing}
   <div class="wrap"><table class="stack projects">
     <thead><tr><th>Project</th>${isAdmin() ? html`<th title="For one replica, with deleted images, and with shared data counted once">Space taken</th>` : nothing}${Object.values(LIMITS).map(([word]) => html`<th>${word}</th>`)}<td></td></tr></thead>
-    <tbody>${now.list ? now.list.map(row) : bones(3, ['w3', 'w2', 'w2', 'w2', 'w2', ...(isAdmin() ? ['w2'] : []), 'w1'])}</tbody>
+    <tbody>${now.list ? rows(now.list) : bones(3, ['w3', 'w2', 'w2', 'w2', 'w2', ...(isAdmin() ? ['w2'] : []), 'w1'])}</tbody>
   </table></div>
   ${isAdmin() ? nothing : html`<p class="mut">Other projects need this ID to share images with you.</p>`}`;

@@ -1,7 +1,7 @@
 // A change hits an image only while it is as the page has shown it.
 //
-// The request names that state, and the host answers 412 if it no longer holds. Hosts of 2.0.0 ignore the condition,
-// and any host may get a request. So the page also looks at the image just before.
+// The request names that state, and the host answers 412 if it no longer holds. That does not say what differs,
+// and a header has no room for long values. So the page also looks at the image just before.
 import { call } from './api.js';
 import { Failure } from './failure.js';
 import { MARK } from './history.js';

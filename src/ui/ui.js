@@ -48,20 +48,33 @@ const controls = () => [
   ),
 ];
 
+/** The label of a control names its row. Rows that may have the same name also have a `data-row`. */
+const purposeOf = (c) => c.ariaLabel && c.ariaLabel + c.closest('[data-row]')?.dataset.row;
+
 function placeOf(at) {
   const all = controls();
-  return { at, before: all.slice(0, Math.max(0, all.indexOf(at))) };
+  return { at, purpose: purposeOf(at), before: all.slice(0, Math.max(0, all.indexOf(at))) };
+}
+
+/** When rows come or go, drawing gives a control to another row. Returns whether the focus has followed its own. */
+function followRow({ at, purpose }) {
+  const isLost = purpose && (!at.isConnected || purposeOf(at) !== purpose);
+  const heir = isLost && controls().find((c) => purposeOf(c) === purpose);
+  return heir && (heir.focus({ preventScroll: true }), heir === document.activeElement);
 }
 
 /** Returns a function for the end of a dialog. The control that has the focus now may be gone by then. */
 export function rememberFocus() {
   const from = placeOf(document.activeElement);
-  return () => (away = from.at.isConnected ? null : from);
+  return () => (away = followRow(from) || from.at.isConnected ? null : from);
 }
 
 /** The focus goes to what stands where its control was, or waits until that works again: then the answer is @place. */
 function giveBack(place) {
   const { at, before } = place;
+  if (followRow(place)) {
+    return null;
+  }
   if (at.isConnected && at.matches(':disabled')) {
     return place;
   }
@@ -193,6 +206,8 @@ export const labelled = (label, control, hint) => html`<label class="fld"><span>
 export const options = (pairs, selected) =>
   pairs.map(([value, text]) => html`<option value=${value} .selected=${value === selected}>${text}</option>`);
 
+const BENEATH_HEAD = 52; // pixels, as in the style of .pop.at: the page's head would cover the menu of a panel
+
 /** Actions behind three dots, which items() tells. It closes when one is chosen, by Esc, or when the focus leaves. */
 export function menu(label, items) {
   const away = (event) => {
@@ -240,7 +255,7 @@ export function menu(label, items) {
       const { top, bottom, right } = box.getBoundingClientRect();
       const under = bottom + pop.offsetHeight + 8 < innerHeight;
       Object.assign(pop.style, {
-        top: `${under ? bottom + 4 : top - pop.offsetHeight - 4}px`,
+        top: `${under ? bottom + 4 : Math.max(BENEATH_HEAD, top - pop.offsetHeight - 4)}px`,
         right: `${document.documentElement.clientWidth - Math.max(right, pop.offsetWidth + 8)}px`,
       });
       // The event of a scroll that brought the dots into view can arrive after the menu has opened.

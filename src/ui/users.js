@@ -197,7 +197,7 @@ const actions = (user) => [
   ['Application credentials…', () => import('./credentials.js').then((m) => m.credentials(user))],
 ];
 
-const row = (user) => html`<tr>
+const row = (user) => html`<tr data-row=${user.id}>
   <th scope="row"><b title=${user.name}>${fullName(user)}</b></th>
   <td><span class=${`st ${user.enabled ? 'ok' : 'off'}`}>${user.enabled ? 'Enabled' : 'Disabled'}</span></td>
   <td class="text">${grantsOf(user).map((g) => html`<span class="tag">${grantText(g)}</span>`)}</td>

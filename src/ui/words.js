@@ -73,7 +73,8 @@ export function searchable(texts) {
   return { whole, words: whole.replace(UUID, '\n'), ids: whole.match(UUID) ?? [] };
 }
 
-export const wordsOf = (typed) => typed.toLowerCase().split(/\s+/).filter(Boolean);
+/** The page prints the end of an ID after “…”. */
+export const wordsOf = (typed) => typed.toLowerCase().split(/[\s…]+/).filter(Boolean);
 
 /** Names such as "db01" occur by chance inside IDs. So a word must be long to match there, or be its start or end. */
 export const hasWord = ({ whole, words, ids }, word) =>

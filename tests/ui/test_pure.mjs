@@ -1,7 +1,7 @@
 // The web UI's functions that need no browser. `tools/check javascript` runs this with `node --test`.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { env } from 'node:process';
 import test from 'node:test';
@@ -9,12 +9,13 @@ import { formatAddress, oneOf, parseAddress } from '../../src/ui/address.js';
 import { checksumFor } from '../../src/ui/checksum.js';
 import { PAGE_WORDS, failure, ifTaken, inPageWords, loginFailure } from '../../src/ui/failure.js';
 import { NOT_COPIED, ambiguousNames, copiedProperties, isReserved, propertiesOf } from '../../src/ui/fields.js';
+import { endOfId } from '../../src/ui/history.js';
 import { isDescribed, unstatedSettings } from '../../src/ui/machine.js';
 import { compareMarks, samplesOf } from '../../src/ui/marks.js';
 import { projectsCalled, withLabels } from '../../src/ui/names.js';
 import { shLogin } from '../../src/ui/shell.js';
 import { withoutSecret } from '../../src/ui/stored.js';
-import { bytes, count, hasWord, of, searchable, span } from '../../src/ui/words.js';
+import { bytes, count, hasWord, of, searchable, span, wordsOf } from '../../src/ui/words.js';
 import { each, inParts, optional, pause } from '../../src/ui/work.js';
 
 const source = (path) => readFileSync(new URL(`../../src/${path}`, import.meta.url), 'utf8');
@@ -127,7 +128,8 @@ test('the advice that the page rewords is still that of the hosts', () => {
         PAGE_WORDS.filter(([theirs]) => !texts.includes(theirs)),
         [],
     );
-    assert.doesNotMatch(inPageWords(PAGE_WORDS.map(([theirs]) => theirs).join()), /--|checksum_url/);
+    const said = inPageWords(PAGE_WORDS.map(([theirs]) => theirs).join());
+    assert.doesNotMatch(said.replaceAll('“tessera host remove” with --lose-images', ''), /--|checksum_url|tessera/);
 });
 
 test('projects of one name differ by their domains, and can be named so', () => {
@@ -178,6 +180,23 @@ test('a short word is not found inside an ID', () => {
         ['web', 'db01', '018a41', '5e3a1c'].map((word) => hasWord(text, word)),
         [true, false, true, true],
     );
+});
+
+test('the end of an ID is found as the page prints it', () => {
+    const image = { id: '5e3a1c70-41aa-4c1e-9a77-0c2fdb018a41' };
+    const found = wordsOf(`web ${endOfId(image)}`).map((word) => hasWord(searchable(['Web', image.id]), word));
+    assert.deepEqual(found, [true, true]);
+});
+
+test('each script imports a name from the module that exports it', () => {
+    // The scripts of the first screen are joined, which hides such a mistake.
+    const scripts = readdirSync(new URL('../../src/ui', import.meta.url)).filter((name) => name.endsWith('.js'));
+    const exports = (module, name) =>
+        RegExp(`export ?(\\{[^}]*\\b|(async )?(const|let|class|function\\*?) )${name}\\b`).test(source(`ui/${module}`));
+    const importsOf = (script) => [...source(`ui/${script}`).matchAll(/^import \{([^}]*)\} from '\.\/(.*)';/gm)];
+    const lacking = ([, names, module]) => names.match(/(?<=(^|,)\s*)\w+/g).filter((name) => !exports(module, name));
+    const wrong = scripts.flatMap((script) => importsOf(script).flatMap(lacking).map((name) => [script, name]));
+    assert.deepEqual(wrong, []);
 });
 
 test('sizes and times', () => {

@@ -26,7 +26,7 @@ class Typist:
         for number in range(30):
             self.shop.add(f"old-{number:02}")
         self.me = User(b, self.shop, results)
-        self.page, self.image, self.md5, self.choosers = self.me.page, None, None, []
+        self.page, self.image, self.choosers = self.me.page, None, []
         self.page.look(False, 1100, 600)
         usual = self.page.event
 
@@ -70,7 +70,7 @@ class Typist:
         self.me.sees("30 images", PATIENCE)
 
     def upload(self):
-        self.md5 = write_file(self.folder / "disk.raw", lib.MIB)
+        write_file(self.folder / "disk.raw", lib.MIB)
         self.opens("Upload image")
         for _ in range(10):
             if self.page.js("document.activeElement.type === 'file'"):
@@ -98,6 +98,8 @@ class Typist:
         self.press("Download")
         whole = lambda: [f for f in target.glob("golden*") if f.suffix != ".crdownload" and f.stat().st_size]
         self.comes_true("it is downloaded", whole)
+        sent = (self.folder / "disk.raw").read_bytes()
+        self.results.equal("with the bytes that were uploaded", [f.read_bytes() == sent for f in whole()], [True])
 
     def edit(self):
         self.opens("Edit…")

@@ -177,7 +177,8 @@ static int end_way_back(struct mirror *mi, struct err *err)
     }
     rv = mirror_promote(&here, marks, &result, err);
     mi->promoted = json_incref(json_arr(result, "promoted"));
-    if (rv != 0 || (rv = mirror_end_way_back(&here, mi->source.cluster, err)) != 0) {
+    if (rv != 0 || (rv = mirror_close_reopened(mi, &here, err)) != 0 ||
+        (rv = mirror_end_way_back(&here, mi->source.cluster, err)) != 0) {
         mi->promoted_in_part = true;
         return rv;
     }
@@ -215,6 +216,7 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
     closing_stop(closing);
     if (rv == 0) {
         settle_versions(mi);
+        mirror_find_reopened(mi);
         mirror_settle_rivals(mi);
     }
     if (rv == 0 && mi->promote && !atomic_load(&mi->m.stopped)) {
@@ -446,11 +448,13 @@ int cmd_mirror(struct cli *cli)
     for (size_t n = 0; n < mi.m.count; n++) {
         json_decref(mi.outcomes[n].strangers);
         json_decref(mi.outcomes[n].dropped);
+        json_decref(mi.outcomes[n].closure);
+        json_decref(mi.outcomes[n].allowed);
     }
     migration_free(&mi.m);
     json_decref(mi.own_history);
     json_decref(mi.promoted);
-    json_decref(mi.rivals);
+    json_decref(mi.name_notes);
     free(mi.outcomes);
     return rv;
 }

@@ -159,15 +159,15 @@ static json_t *within_reach(struct cli *cli, const json_t *found, const char *wo
 }
 
 /* Whether the marks that the name @word has @found are one owner's versions from one source, of
- * which at most one is listed. A host of 2.0.0 does not say which are hidden. */
+ * which at most one is listed. */
 static bool are_versions(const json_t *found, const char *word)
 {
     const json_t *first = json_array_get(found, 0);
     size_t listed = 0;
     for (size_t n = 0; n < json_array_size(found); n++) {
         const json_t *mark = json_array_get(found, n);
-        if (!versions_by_name(word, mark) || json_object_get(mark, "os_hidden") == NULL ||
-            !step_same_text(mark, first, "owner") || !step_same_text(mark, first, "cluster")) {
+        if (!versions_by_name(word, mark) || !step_same_text(mark, first, "owner") ||
+            !step_same_text(mark, first, "cluster")) {
             return false;
         }
         listed += !json_bool(mark, "os_hidden", false);
@@ -207,7 +207,7 @@ static bool was_cleaned_up(const json_t *all, const json_t *mark)
 {
     for (size_t n = 0; json_str(mark, "gone") != NULL && n < json_array_size(all); n++) {
         const json_t *other = json_array_get(all, n);
-        if (json_str(other, "gone") == NULL && !json_bool(other, "os_hidden", true) &&
+        if (json_str(other, "gone") == NULL && !json_bool(other, "os_hidden", false) &&
             step_same_text(mark, other, "name") && step_same_text(mark, other, "owner")) {
             return true;
         }

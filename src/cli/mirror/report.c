@@ -81,12 +81,25 @@ static void print_plan(const json_t *plan)
            str_count(images, (int64_t)json_array_size(plan), "image"));
 }
 
+/* Whether it says who can read an image, or what a name finds. Even a quiet run prints these. */
+static bool is_about_access(const json_t *remark)
+{
+    static const char *const codes[] = {"widened",    "conflict",       "members_dropped",
+                                        "name_left",  "both_published", "name_closed",
+                                        "two_matches"};
+    for (size_t n = 0; n < array_len(codes); n++) {
+        if (strcmp(json_str(remark, "code"), codes[n]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Whether the next run will not say it again. */
 static bool is_said_once(const json_t *remark)
 {
-    static const char *const codes[] = {"reactivated",     "reverted",  "deleted_at_source",
-                                        "fetched_again",   "widened",   "conflict",
-                                        "members_dropped", "name_left", "both_published"};
+    static const char *const codes[] = {"reactivated", "reverted", "deleted_at_source",
+                                        "fetched_again"};
     for (size_t n = 0; n < array_len(codes); n++) {
         if (strcmp(json_str(remark, "code"), codes[n]) == 0) {
             return true;
@@ -102,7 +115,7 @@ static void print_remarks(const json_t *list)
     size_t repeated = 0;
     for (size_t n = 0; n < json_array_size(list); n++) {
         const json_t *r = json_array_get(list, n);
-        if (!is_said_once(r) && ++repeated > LINES_MAX) {
+        if (!is_about_access(r) && !is_said_once(r) && ++repeated > LINES_MAX) {
             continue;
         }
         char_auto_t *name = print_safe(json_str(r, "name")), *why = print_safe(json_str(r, "why"));
@@ -113,16 +126,12 @@ static void print_remarks(const json_t *list)
     }
 }
 
-/* No later run names these images again, so even a quiet one must. */
 static void print_access_notes(const json_t *notes)
 {
     json_auto_t *chosen = json_array();
     for (size_t n = 0; n < json_array_size(notes); n++) {
         json_t *note = json_array_get(notes, n);
-        const char *code = json_str(note, "code");
-        if (strcmp(code, "widened") == 0 || strcmp(code, "conflict") == 0 ||
-            strcmp(code, "members_dropped") == 0 || strcmp(code, "name_left") == 0 ||
-            strcmp(code, "both_published") == 0) {
+        if (is_about_access(note)) {
             json_array_append(chosen, note);
         }
     }

@@ -4,7 +4,7 @@ import os
 import threading
 
 import lib
-from lib import remedy
+from lib import mirrors, remedy
 from lib.mirrors import CHUNK, Mirror, Site, codes, upload
 
 
@@ -28,6 +28,11 @@ class Sites:
         image = upload(site, name, os.urandom(100), **{"visibility": "public", "os_hidden": True, **fields})
         site.must("POST", f"/v1/images/{image}/replace")
         return image
+
+    def roll_back(self, bad, site=None):
+        done = remedy.on((site or self.east).cluster, "host1", "image", "rollback", bad)
+        if done.returncode != 0:
+            raise lib.ClusterFailure(done.stderr)
 
     def found(self, name, site=None):
         return {image["id"]: image["status"] for image in (site or self.west).list(f"visibility=all&name={name}")}
@@ -182,12 +187,12 @@ def successor_does_not_come(s):
 
 def rollbacks(s):
     """West has the earlier version of only one of two names."""
-    good, absent = s.release("had", tags=["golden"]), s.release("lacked")
+    good, _ = s.release("had", tags=["golden"]), s.release("lacked")
     bad = [s.release(name, tags=["golden"]) for name in ("had", "lacked")]
     s.run("--tag", "golden")
     with s.watching("had") as seen:
-        for image in (good, absent):
-            s.east.must("POST", f"/v1/images/{image}/replace")
+        for image in bad:
+            s.roll_back(image)
         result = s.run("--tag", "golden")
     s.results.equal("one switch repeats a rollback", (s.found("had"), seen), ({good: "active"}, {("active",)}))
     s.results.equal("a withdrawn copy is hidden even if the name then finds nothing", s.found("lacked"), {})
@@ -217,8 +222,112 @@ def promotion_by_name(s):
     done = s.command("mirror", "promote", "promoted")
     s.results.check("it names one that the source has deleted, and leaves that to the mirror",
                     cleaned_up in done.stderr and "Promoted 0" in done.stdout, done)
-    s.west.must("POST", f"/v1/images/{versions[1]}/replace")
+    s.roll_back(versions[2], s.west)
     s.results.equal("so that this site can roll back", s.west.image(versions[2]).get("os_glance_version_state"), "withdrawn")
+
+
+def one_version_closed(s):
+    """The mirror removes the members of a copy that becomes private, and that must not reach the other versions."""
+    old, guest = s.release("pulled", visibility="shared"), s.east.project("guest")
+    partner = s.west.project("guest")
+    s.east.share(old, guest)
+    new = s.release("pulled", visibility="shared")
+    s.run()
+    s.east.set(new, visibility="private")
+    s.run()
+    s.results.equal("the earlier copy keeps its member", s.west.image(old)["members"], {partner})
+
+
+def second_matches(results):
+    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
+        s, backup = Sites(east, west, results), os.path.join(first.dir, "backup")
+
+        def named(*words, code=0):
+            return {note["id"]: note["why"] for note in s.run(*words, code=code)["notes"] if note["code"] == "two_matches"}
+
+        promoted, _, _ = s.release("promoted"), s.release("overtaken"), s.publish("nightly")
+        s.run()
+        second.tessera("host1", "mirror", "promote", "promoted", "overtaken", "nightly")
+        results.equal("a promotion alone leaves one match", named(), {})
+        own = s.release("overtaken", west)
+        current, *_ = s.release("promoted"), s.release("overtaken"), s.publish("nightly")
+        notes = named()
+        results.equal("the run names each version that is listed beside the source's, and no namesake without a history", set(notes), {promoted, own})
+        said = Mirror.finish(s.mirror.start("--quiet"))[2]
+        results.check("so does the next one, even if it is quiet", promoted in said and current in said, said)
+        for advice in notes.values():
+            remedy.follow(second, results, "To hide this one, run", advice, "host1")
+        results.equal("the advice leaves one match", (list(s.found("promoted")), named()), ([current], {}))
+
+        s.release("restored")
+        first.tessera("host1", "backup", "create", "--with-secrets", backup)
+        lost = s.release("restored")
+        s.run()
+        east.close()
+        mirrors.restore(first, backup)
+        lib.wait_for(lambda: first.await_ready(60), 60)
+        current = s.release("restored")
+        notes = named(code=1)
+        results.equal("the run names the version that a restored source has lost", set(notes), {lost})
+        remedy.follow(second, results, "To hide this copy, run", notes[lost], "host1")
+        results.equal("the advice leaves one match", (list(s.found("restored")), named()), ([current], {}))
+
+
+def closed_before_the_failover(results):
+    """East changes each name too late for the mirror, and west then publishes it twice."""
+    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
+        s, back = Sites(east, west, results), Mirror(second, first, second.host("host1")["api_url"])
+        ids = {site: {name: site.project(name) for name in ("removed", "stays", "added", "heir")} for site in (east, west)}
+
+        def audience(site, image):
+            record = site.image(image)
+            return record["visibility"], {name for name, project in ids[site].items() if project in record["members"]}
+
+        kinds = {**dict.fromkeys(["unshared", "private", "cleaned", "pulled", "bad", "given"], "shared"), "public": "public", "open": "public"}
+        older, old = {}, {}
+        for name, visibility in kinds.items():
+            older[name] = s.release(name, visibility=visibility)
+            for member in ("removed", "stays") if visibility == "shared" else ():
+                east.share(older[name], ids[east][member])
+            old[name] = s.release(name, visibility=visibility)
+        s.run()
+        for name in ("unshared", "cleaned"):
+            east.must("DELETE", f"/v2/images/{old[name]}/members/{ids[east]['removed']}")
+        for image in (old["private"], old["public"], older["open"]):
+            east.set(image, visibility="private")
+        for name in ("pulled", "given"):
+            east.set(old[name], note="a change that makes the way back merge it")
+        s.roll_back(old["bad"])
+        second.tessera("host1", "mirror", "promote", "--all", "--yes")
+
+        new = {name: [s.release(name, west, visibility=visibility) for _ in range(2)] for name, visibility in kinds.items()}
+        west.share(new["unshared"][1], ids[west]["added"])
+        west.set(old["pulled"], visibility="private")
+        s.command("image", "set", new["given"][1], "--public")
+        s.command("image", "set", "given", "--owner", "heir")
+        for image in (older["cleaned"], old["cleaned"]):
+            west.delete(image)
+
+        closed = {image for name in ("unshared", "private", "public") for image in new[name]}
+        for words in (["--dry-run"], [], ["--promote"]):
+            code, result, said = back.run("--adopt", "--yes", *words)
+            notes = {word: {note["id"]: note["why"] for note in result["notes"] if note["code"] == word} for word in ("name_closed", "widened")}
+            results.equal(f"{words} names the versions that would open a name again", (code, set(notes["name_closed"])), (0, closed))
+            results.check("with the project that was removed", ids[east]["removed"] in notes["name_closed"].get(new["unshared"][1], ""), said)
+            results.equal("where west has deleted the evidence, it names the project too",
+                          {image: ids[east]["removed"] in why for image, why in notes["widened"].items()}, {new["cleaned"][1]: True})
+        results.equal("a rollback at east outlasts west's publication", east.image(old["bad"]).get("os_glance_version_state"), "withdrawn")
+        given = east.image(old["given"])
+        results.equal("a merged version takes its history to the name's new owner",
+                      (given["owner"], given.get("os_glance_version_state")), (ids[east]["heir"], "earlier"))
+        results.equal("a version that west has made private closes no other", audience(east, older["pulled"]), ("shared", {"removed", "stays"}))
+
+        s.run("--adopt", "--yes")
+        expected = {"unshared": [("shared", {"stays"}), ("shared", {"stays", "added"})], "private": [("private", set())] * 2,
+                    "public": [("private", set())] * 2, "open": [("public", set())] * 2, "pulled": [("shared", {"removed", "stays"})] * 2}
+        for where, site in (("east", east), ("west", west)):
+            for name, audiences in expected.items():
+                results.equal(f"at {where}, the readers of `{name}`", [audience(site, image) for image in new[name]], audiences)
 
 
 def both_publish(results):
@@ -226,11 +335,11 @@ def both_publish(results):
     with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
         s = Sites(east, west, results)
         s.release("app", visibility="shared")
-        good, _ = s.release("undone"), s.release("undone")
+        _, bad = s.release("undone"), s.release("undone")
         s.run()
         lost = s.release("app", visibility="shared")
         east.share(lost, east.project("partner"))
-        east.must("POST", f"/v1/images/{good}/replace")
+        s.roll_back(bad)
         backups = [s.publish("backup")]
         second.tessera("host1", "mirror", "promote", "--all", "--yes")
         served = {"app": s.release("app", west, visibility="shared"), "undone": s.release("undone", west)}
@@ -271,10 +380,13 @@ def failover(s):
 def body(first, results):
     with lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
         sites = Sites(east, west, results)
-        for part in (switches, exchanged_names, fewer_members, successor_does_not_come, rollbacks, deleted_later, deleted_predecessor, promotion_by_name, failover):
+        for part in (switches, exchanged_names, fewer_members, successor_does_not_come, rollbacks, deleted_later, deleted_predecessor, one_version_closed, promotion_by_name,
+                     failover):
             results.note(part.__name__)
             part(sites)
-    both_publish(results)
+    for story in (both_publish, closed_before_the_failover, second_matches):
+        results.note(story.__name__)
+        story(results)
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
 
 #include "agents/copy/migrate/merge.h"
 #include "agents/copy/migrate/pairing.h"
+#include "tessera/model/image_version.h"
 
 static const char *const projects[] = {"a", "b", "c", "stranger"};
 static uint64_t seed;
@@ -138,6 +139,31 @@ static void a_restored_side_adds_no_reader_and_gives_no_image_away(void **state)
         check(conflict != MERGE_CLEAN || json_equal(result, other));
         /* It may have revoked these since. */
         check(older || (readers(result) & readers(base) & ~readers(restored)) == 0);
+    }
+}
+
+static json_t *marked(const char *mark)
+{
+    json_auto_t *image = json_pack("{s:s*}", VERSION_STATE, mark);
+    return merge_state(image, NULL);
+}
+
+static void a_withdrawal_wins_a_conflict_and_one_side_can_undo_it(void **state)
+{
+    (void)state;
+    static const char *const marks[] = {NULL, VERSION_EARLIER, VERSION_RESTORED, VERSION_WITHDRAWN};
+    for (unsigned n = 0; n < 4 * 4 * 2; n++) {
+        const char *before = marks[n % 4], *other = marks[n / 4 % 4];
+        json_auto_t *base = marked(before), *bad = marked(VERSION_WITHDRAWN), *rest = marked(other);
+        for (int later = 0; later < 2; later++) {
+            struct merge m = {.base = base,
+                              .ours = n < 16 ? bad : rest,
+                              .theirs = n < 16 ? rest : bad,
+                              .ours_later = later};
+            enum merge_conflict conflict;
+            json_auto_t *result = merge_states(&m, &conflict);
+            check(json_equal(result, json_equal(base, bad) ? rest : bad));
+        }
     }
 }
 
@@ -321,6 +347,7 @@ static void a_pair_follows_the_source_unless_an_operator_chose_it_here(void **st
 TEST_MAIN(cmocka_unit_test(no_merge_undoes_a_revocation_or_silently_drops_a_share),
           cmocka_unit_test(closing_takes_exactly_the_readers_that_must_go),
           cmocka_unit_test(a_restored_side_adds_no_reader_and_gives_no_image_away),
+          cmocka_unit_test(a_withdrawal_wins_a_conflict_and_one_side_can_undo_it),
           cmocka_unit_test(only_its_first_name_pairs_a_project_and_only_once),
           cmocka_unit_test(an_upgrade_believes_unchanged_copies_and_no_names),
           cmocka_unit_test(the_members_of_a_following_copy_outrank_names),

@@ -14,7 +14,6 @@
 #include "tessera/client/interrupt.h"
 #include "tessera/client/retry.h"
 #include "tessera/model/image_status.h"
-#include "tessera/model/image_version.h"
 #include "tessera/sys/clock.h"
 
 enum { SENDING_MS = 35000, POLL_MS = 250, LISTED_MS = 600000 };
@@ -91,7 +90,6 @@ static int create(struct worker *w, const json_t *original, json_t **out, struct
     json_auto_t *body = metadata_of(copied, w->projects);
     (void)json_object_set(body, "id", json_object_get(original, "id"));
     (void)json_object_del(body, ""); /* only a patch can add a nameless property */
-    image_version_forget(body); /* the patch that follows can go without it, where it is refused */
     int status = site_call(&w->target, "POST", "/v2/images?stored_before=true", body, out, err);
     if (status != 201) {
         json_decref(*out);

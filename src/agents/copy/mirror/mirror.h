@@ -65,6 +65,8 @@ struct outcome {
     enum merge_conflict conflict;
     json_t *dropped;   /* the members that it loses because the source hides its own, or NULL */
     json_t *strangers; /* its members without a partner: {id: name}, or NULL */
+    json_t *closure; /* the readers that this site has taken from its name (audience.c), or NULL */
+    json_t *allowed; /* its audience without such readers, or NULL if it has none of them */
 };
 
 struct mirror {
@@ -88,7 +90,7 @@ struct mirror {
     json_t *closed;        /* {id: true}: the first closing pass has changed these; NULL after it */
     bool ended;            /* after --promote no copy follows the source any more */
     json_t *promoted;      /* the ids that --promote has promoted, or NULL */
-    json_t *rivals;        /* the notes of mirror_settle_rivals, or NULL */
+    json_t *name_notes;    /* the notes of rivals.c and audience.c, or NULL */
     bool promoted_in_part; /* it has failed before the way back had ended */
     bool no_source;        /* --from names no cloud, or this cluster */
     bool declined;         /* the operator has not confirmed the run */
@@ -172,9 +174,20 @@ int mirror_find_promotable(struct site_link *here, const char *cluster, json_t *
 /* Ends the way back from @cluster, after its images were promoted. */
 int mirror_end_way_back(struct site_link *here, const char *cluster, struct err *err);
 
-/* rivals.c: both sites may have published a name while they were apart. This hides the versions
- * that only this site lists beside the source's, and names them in `rivals`. */
+/* rivals.c: both sites may have published a name while they were apart. The way back hides the
+ * versions that only this site lists beside the source's. Other runs only name them. */
 void mirror_settle_rivals(struct mirror *mi);
+
+/* audience.c: returns the `closure` of an image that the source shows as the state @theirs, and
+ * that keeps the state @ours here, or NULL. The source has promoted it as @promoted, if known. */
+json_t *mirror_closure(const json_t *promoted, const json_t *theirs, const json_t *ours);
+/* Sets `allowed` for the images of the way back, and names the readers that they must lose. */
+void mirror_find_reopened(struct mirror *mi);
+/* Takes those readers away, once the images are promoted. */
+int mirror_close_reopened(struct mirror *mi, struct site_link *here, struct err *err);
+/* Names the readers that the source's version @i has, and that this site's @rival lacks. */
+int mirror_note_new_readers(struct worker *w, const struct item *i, const json_t *rival,
+                            struct err *err);
 
 /* adoption.c: comes before an adoption. The action of @o stays ACTION_ADOPT if that may go on. */
 int mirror_merge(struct worker *w, const json_t *source, const json_t *local, struct outcome *o,
@@ -207,6 +220,9 @@ int mirror_fill(struct mirror *mi, struct site_link *here, const json_t *image, 
 /* summary.c: returns [{id, name, code, why}] of the images that the way back takes over, or else
  * of those that stay. */
 json_t *mirror_scope(const struct mirror *mi, bool taken);
+/* Adds a note about the image @id to `name_notes`. Takes the text @why. */
+void mirror_note_name(struct mirror *mi, const char *id, const char *name, const char *code,
+                      json_t *why);
 /* Whether every image has arrived, and none needs an operator. */
 bool mirror_is_complete(const struct mirror *mi);
 /* Returns the result, with its notes and problems. *facts_out has only its numbers, of which

@@ -59,6 +59,14 @@ static void add_remark(json_t *list, const struct item *i, const char *code, con
                                                 "code", code, "why", text));
 }
 
+void mirror_note_name(struct mirror *mi, const char *id, const char *name, const char *code,
+                      json_t *why)
+{
+    mi->name_notes = mi->name_notes != NULL ? mi->name_notes : json_array();
+    (void)json_array_append_new(mi->name_notes, json_pack("{s:s,s:s,s:s,s:o?}", "id", id, "name",
+                                                          name, "code", code, "why", why));
+}
+
 static void count(json_t *facts, const char *name, bool yes)
 {
     (void)json_set_int(facts, name, json_int(facts, name, 0) + yes);
@@ -267,7 +275,7 @@ json_t *mirror_summary(const struct mirror *mi, json_t **facts_out)
     for (size_t n = 0; n < mi->m.count; n++) {
         add_item(mi, n, facts, result);
     }
-    (void)json_array_extend(json_arr(result, "notes"), mi->rivals);
+    (void)json_array_extend(json_arr(result, "notes"), mi->name_notes);
     (void)json_object_update(result, facts);
     (void)json_object_set(result, "pair_notes", mi->m.pair_notes);
     (void)json_object_set_new(result, "taken_over", mirror_scope(mi, true));

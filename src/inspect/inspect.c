@@ -575,15 +575,11 @@ static int finish_vhd(struct inspect *i, uint64_t size, struct err *err)
 
 static int finish_verdict(struct inspect *i, uint64_t size, struct err *err)
 {
-    enum { TEXT_MAX = 1 << 20 }; /* more may be a disk that is filled with a pattern */
     struct inspect_verdict *v = &i->verdict;
     v->data_is = inspect_wrong_raw(i);
-    if (v->data_is.kind == DATA_UNREMARKABLE && declared_is(i, "raw") && i->found == 0) {
-        if (size == 0 && !i->may_be_empty) {
-            v->data_is = DATA_TYPE_EMPTY;
-        } else if (size > 0 && size <= TEXT_MAX && inspect_is_text(i->head, i->head_size)) {
-            v->data_is = DATA_TYPE_TEXT;
-        }
+    if (v->data_is.kind == DATA_UNREMARKABLE && declared_is(i, "raw") && i->found == 0 &&
+        (size > 0 || !i->may_be_empty)) {
+        v->data_is = inspect_no_disk(i->head, i->head_size, size);
     }
     inspect_extent_finish(i, size);
     inspect_nova_finish(i);

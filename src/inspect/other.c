@@ -52,8 +52,8 @@ static const struct start rare_packings[] = {
 
 static const struct start documents[] = {
     {"%PDF-", 5, {DATA_OTHER, "a PDF document"}},
-    {"<?xml", 5, {DATA_OTHER, "an XML document"}},
-    {"version https://git-lfs", 23, {DATA_OTHER, "a pointer of Git LFS"}},
+    {"<?xml", 5, {DATA_TEXT, "an XML document"}},
+    {"version https://git-lfs", 23, {DATA_TEXT, "a pointer of Git LFS"}},
     {"\xbe\xba\xfe\xca\0\0\0\0", 8, {DATA_SNAPSHOT, DATA_TYPE_SNAPSHOT_NAME}},
 };
 
@@ -287,6 +287,66 @@ struct data_type inspect_other_type(const uint8_t *head, size_t size)
     return is_page(head, size) ? page : find_start(documents, array_len(documents), head, size);
 }
 
+/* Servers on Windows send it, with a byte order mark. */
+static bool is_utf16_text(const uint8_t *head, size_t size)
+{
+    bool little = size >= 4 && memcmp(head, "\xff\xfe", 2) == 0;
+    if (size < 4 || size % 2 != 0 || (!little && memcmp(head, "\xfe\xff", 2) != 0)) {
+        return false;
+    }
+    for (size_t at = 2; at < size; at += 2) {
+        const uint8_t *low = head + at + !little;
+        if (head[at + little] == 0 && *low < 0x80 && !inspect_is_text(low, 1)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* JSON or XML, perhaps behind a byte order mark and blanks. */
+static bool is_structured(const uint8_t *head, size_t size)
+{
+    size_t at = skip_blanks(head, size, begins_with(head, size, "\xef\xbb\xbf") ? 3 : 0);
+    return at < size && (head[at] == '{' || head[at] == '[' || head[at] == '<');
+}
+
+/* With escape codes for colours, or in an encoding such as GBK. A few bytes of any kind can lack
+ * control characters, so the text must also begin or end as one does. */
+static bool is_unusual_text(const uint8_t *head, size_t size)
+{
+    for (size_t at = 0; at < size; at++) {
+        if (head[at] < 0x80 && head[at] != '\033' && !inspect_is_text(head + at, 1)) {
+            return false;
+        }
+    }
+    return is_structured(head, size) || head[size - 1] == '\n';
+}
+
+static bool is_whole_text(const uint8_t *head, size_t size, uint64_t total)
+{
+    enum { PROSE_MAX = 1 << 20 }; /* more may be a disk that is filled with a pattern */
+    if (!inspect_is_text(head, size)) {
+        return total <= PROSE_MAX && (is_utf16_text(head, size) || is_unusual_text(head, size));
+    }
+    bool pattern = memcmp(head, head + 1, size - 1) == 0;
+    return total <= PROSE_MAX || (is_structured(head, size) && !pattern);
+}
+
+struct data_type inspect_no_disk(const uint8_t *head, size_t size, uint64_t total)
+{
+    if (size == 0) {
+        return DATA_TYPE_EMPTY;
+    }
+    struct data_type type = inspect_other_type(head, size);
+    return type.kind == DATA_UNREMARKABLE && is_whole_text(head, size, total) ? DATA_TYPE_TEXT
+                                                                              : type;
+}
+
+bool inspect_is_no_disk(enum data_kind kind)
+{
+    return kind != DATA_UNREMARKABLE && kind != DATA_DISK;
+}
+
 bool inspect_is_container(enum data_kind kind)
 {
     return kind == DATA_COMPRESSED || kind == DATA_COMPRESSED_OTHER || kind == DATA_ARCHIVE ||
@@ -298,7 +358,7 @@ struct data_type inspect_type_named(const char *name)
     if (name == NULL) {
         return unremarkable;
     }
-    const struct data_type singles[] = {ova, tar, page, DATA_TYPE_SNAPSHOT, DATA_TYPE_EMPTY};
+    const struct data_type singles[] = {ova, tar, page, DATA_TYPE_TEXT, DATA_TYPE_EMPTY};
     for (size_t n = 0; n < array_len(singles); n++) {
         if (strcmp(singles[n].name, name) == 0) {
             return singles[n];
@@ -307,6 +367,11 @@ struct data_type inspect_type_named(const char *name)
     for (size_t n = 0; n < array_len(packings); n++) {
         if (strcmp(packings[n].type.name, name) == 0) {
             return packings[n].type;
+        }
+    }
+    for (size_t n = 0; n < array_len(documents); n++) {
+        if (strcmp(documents[n].type.name, name) == 0) {
+            return documents[n].type;
         }
     }
     return (struct data_type){inspect_is_disk_format(name) ? DATA_DISK : DATA_OTHER, name};

@@ -29,10 +29,7 @@
 static int correct_format(struct cli *cli, const char *id, struct source *s)
 {
     char path[128];
-    struct err err = {0};
-    int64_t virtual_size;
-    if (s->probe == NULL || inspect_finish(s->probe, (uint64_t)s->sent, &virtual_size, &err) != 0 ||
-        strcmp(inspect_disk_format(s->probe), "vhd") != 0) {
+    if (!s->fixed_vhd) {
         return CLI_OK;
     }
     json_auto_t *body = tsr_need(json_pack("{s:s}", "disk_format", "vhd"));
@@ -203,13 +200,17 @@ static int upload_file(struct cli *cli, const struct upload_options *o, json_t *
 
 /* --- the command ---------------------------------------------------------------------------- */
 
-/* Scripts have always had an OVA stored as it is, so only a person is asked. */
-static bool wants_unpacking(const struct cli *cli, const struct upload_options *o,
-                            const json_t *fields)
+static bool declares_format(const struct upload_options *o, const json_t *fields)
+{
+    return o->format != NULL || o->container != NULL || json_str(fields, "disk_format") != NULL ||
+           json_str(fields, "container_format") != NULL;
+}
+
+/* A person is asked, in place of the refusal that a script gets. */
+static bool wants_unpacking(const struct cli *cli, const struct upload_options *o)
 {
     enum { ANSWER_MS = 30000 };
-    if (cli->quiet || cli->json || o->format != NULL || o->container != NULL || is_signed(fields) ||
-        !o->repeatable) {
+    if (cli->quiet || cli->json || !o->wants_disk || !o->repeatable) {
         return false;
     }
     return confirm_can_offer() && local_export_is_ova(o->source) &&
@@ -292,7 +293,8 @@ int cmd_image_upload(struct cli *cli)
         return CLI_FAILED;
     }
     nova_values_warn(fields);
-    o.unpack = o.unpack || wants_unpacking(cli, &o, fields);
+    o.wants_disk = !declares_format(&o, fields) && !is_signed(fields);
+    o.unpack = o.unpack || wants_unpacking(cli, &o);
     o.rewrites = o.convert == NULL && !is_signed(fields) &&
                  (o.format == NULL || strcmp(o.format, "vmdk") == 0);
     connection_keep_open(&cli->conn);

@@ -146,7 +146,7 @@ static int check_verdict(struct source *s, const struct inspect *i, bool guessed
         return err_set(&s->err, TSR_EMEDIA, "it is %s, and no raw disk to convert. To fix it: %s",
                        is.name, advice);
     }
-    if (v->cut_off || (s->strict && v->missing_bytes > 0)) {
+    if (v->cut_off || source_is_cut(s, v) || (s->strict && v->missing_bytes > 0)) {
         return err_set(&s->err, TSR_EMEDIA,
                        "its end is missing, so it is not converted. To fix it: " MISSING_ADVICE);
     }

@@ -16,6 +16,7 @@ struct upload_options {
     struct vendor_sum *sum;
     struct stall stall;
     bool unpack, strict;
+    bool wants_disk; /* neither a format nor a signature shows that the user wants other data */
     bool replaces;   /* the image is to replace the listed one of its name (replace.h) */
     bool copies;     /* the source is the location of an image of this cluster */
     bool folder;     /* the source is an exported folder, or its descriptor */

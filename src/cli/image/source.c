@@ -16,11 +16,17 @@
 
 /* --- the verdict ---------------------------------------------------------------------------- */
 
+/* A vendor may leave out the unused end of a disk, but in a pipe that looks like a broken one. */
+bool source_is_cut(const struct source *s, const struct inspect_verdict *verdict)
+{
+    return s->end_unproven && verdict->missing_bytes > 0;
+}
+
 static bool is_refused(const struct source *s)
 {
     bool flawed = s->verdict.data_is.kind != DATA_UNREMARKABLE || s->verdict.missing_bytes > 0 ||
                   s->verdict.unreadable || s->finding.code != 0;
-    return s->fragment || (s->strict && flawed);
+    return s->no_disk || source_is_cut(s, &s->verdict) || (s->strict && flawed);
 }
 
 void source_print_verdict(struct source *s, const char *id, struct format_offer *offer)
@@ -29,10 +35,8 @@ void source_print_verdict(struct source *s, const char *id, struct format_offer 
     const char *level = s->strict ? "" : "warning: ";
     char text[160] = "leave --disk-format out";
     s->warned = true;
-    if (s->fragment) {
-        wrong_format_advice(is, id, offer, text);
-        (void)fprintf(stderr, "tessera: %s is no disk, but %s. To fix it: %s\n", s->path, is.name,
-                      text);
+    if (s->no_disk) {
+        wrong_format_print_no_disk(s->path, is);
     } else if (is.kind == DATA_EMPTY) {
         (void)fprintf(stderr, "tessera: %s%s %s empty: no guest can boot it\n", level, s->path,
                       s->size == 0 ? "is" : "was");
@@ -52,11 +56,13 @@ void source_print_verdict(struct source *s, const char *id, struct format_offer 
         (void)fprintf(stderr, "tessera: %s%s: %s\n", level, s->path, s->finding.msg);
     }
     if (s->verdict.missing_bytes > 0) {
+        bool is_cut = source_is_cut(s, &s->verdict);
         format_bytes((int64_t)s->verdict.missing_bytes, text);
         (void)fprintf(stderr,
                       "tessera: %sthe end of %s is missing (at least %s), as after an interrupted "
-                      "download. To fix it: " MISSING_ADVICE "\n",
-                      level, s->path, text);
+                      "download. To fix it: " MISSING_ADVICE "%s\n",
+                      is_cut ? "" : level, s->path, text,
+                      is_cut ? ". If it is published like that, give its --sha256" : "");
     }
 }
 
@@ -70,7 +76,7 @@ static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size
     }
     bool wrapped =
         !s->bare && inspect_is_container(inspect_found_other(s->inspect).kind); /* as declared */
-    if (rv == 0 && !wrapped) {
+    if (rv == 0 && !wrapped && !s->fixed_vhd) {
         s->verdict = *inspect_verdict(s->inspect);
         s->obstacle = inspect_nova(s->inspect);
     } else if (rv == TSR_EMEDIA && s->guessed && inspect_found_delta(s->inspect)) {
@@ -80,7 +86,8 @@ static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size
     }
     inspect_free(s->inspect);
     s->inspect = NULL;
-    s->fragment = s->guessed && s->verdict.data_is.kind == DATA_SNAPSHOT;
+    enum data_kind kind = s->verdict.data_is.kind;
+    s->no_disk = s->wants_disk ? inspect_is_no_disk(kind) : s->guessed && kind == DATA_SNAPSHOT;
     return !is_refused(s);
 }
 
@@ -96,19 +103,41 @@ static int verdict_of_file(struct source *s, const char *format)
     struct data_type named = inspect_other_by_ending(s->path);
     if (plain && named.kind != DATA_UNREMARKABLE && !file_format_begins_as_disk(s->file.fd)) {
         s->verdict.data_is = named;
-        s->fragment = true;
+        s->no_disk = true;
         good = false;
     }
     if (s->guessed || !good) {
         source_print_verdict(s, NULL, NULL);
     }
-    if (plain && !s->fragment) {
+    if (plain && !s->no_disk) {
         file_format_doubt(s->file.fd, (uint64_t)s->size, (struct data_type){0}, doubt);
     }
     if (doubt[0] != 0) {
         (void)fprintf(stderr, "tessera: warning: %s is stored as raw, and %s\n", s->path, doubt);
     }
     return good ? CLI_OK : CLI_REFUSED;
+}
+
+/* Most streams that are no disk show it at once, so that no image is made for them. */
+static int verdict_of_head(struct source *s, const char *format)
+{
+    if (!s->wants_disk || strcmp(format, "raw") != 0) {
+        return CLI_OK;
+    }
+    struct err err = {0};
+    struct inspect *i = tsr_need(inspect_new(format, "bare"));
+    bool is_all = s->head_size < sizeof(s->head);
+    int rv = inspect_write(i, s->head, s->head_size, &err);
+    if (rv == 0 && is_all) {
+        rv = inspect_finish(i, s->head_size, &(int64_t){0}, &err);
+    }
+    struct data_type is = is_all ? inspect_verdict(i)->data_is : inspect_found_other(i);
+    inspect_free(i);
+    if (rv != 0 || !inspect_is_no_disk(is.kind)) {
+        return CLI_OK;
+    }
+    wrong_format_print_no_disk(s->path, is);
+    return CLI_REFUSED;
 }
 
 /* --- reading -------------------------------------------------------------------------------- */
@@ -148,7 +177,13 @@ long source_read_data(struct source *s, void *data, size_t size)
     }
     long n = s->unpacked != NULL ? unpacked_read(s->unpacked, data, size, &s->err)
                                  : read_plain(s, data, size);
-    return n == 0 ? vendor_sum_end(&s->sum, &s->err) : n;
+    if (n != 0) {
+        return n;
+    }
+    if (s->sum.algo != NULL || (s->unpacked != NULL && unpacked_was_packed(s->unpacked))) {
+        s->end_unproven = false;
+    }
+    return vendor_sum_end(&s->sum, &s->err);
 }
 
 /* The last bytes of a file leave only if all that were sent match its vendor's checksum too. */
@@ -159,6 +194,19 @@ static bool is_as_checked(struct source *s, const void *data, size_t size)
     }
     digest_update(s->sent_sum.digest, data, size);
     return (size > 0 && s->sent < s->size) || vendor_sum_end(&s->sent_sum, &(struct err){0}) == 0;
+}
+
+/* Takes the next @size bytes of a stream that is taken for raw, or its end. */
+static void probe(struct source *s, const void *data, size_t size)
+{
+    struct err err = {0};
+    int rv = size > 0 ? inspect_write(s->probe, data, size, &err)
+                      : inspect_finish(s->probe, (uint64_t)s->sent, &(int64_t){0}, &err);
+    s->fixed_vhd = rv == 0 && size == 0 && strcmp(inspect_disk_format(s->probe), "vhd") == 0;
+    if (rv != 0) {
+        inspect_free(s->probe);
+        s->probe = NULL;
+    }
 }
 
 /* An error breaks the request off, so that the image never becomes active. */
@@ -184,14 +232,14 @@ long source_read_body(void *arg, void *data, size_t size)
     if (!is_as_checked(s, data, (size_t)n)) {
         return err_set(&s->err, TSR_EIO, "it changed while it was read: start again");
     }
-    if (s->probe != NULL && inspect_write(s->probe, data, (size_t)n, &(struct err){0}) != 0) {
-        inspect_free(s->probe);
-        s->probe = NULL;
+    if (s->probe != NULL && s->inspect != NULL) {
+        probe(s, data, (size_t)n);
     }
     int rv = s->inspect != NULL ? inspect_write(s->inspect, data, (size_t)n, &err) : 0;
     if (s->inspect != NULL && (rv != 0 || n == 0) && !verdict_take(s, rv, &err, s->sent)) {
+        bool always = s->no_disk || source_is_cut(s, &s->verdict);
         return err_set(&s->err, TSR_EMEDIA, "nothing was stored%s",
-                       s->fragment ? "" : ", because of --strict");
+                       always ? "" : ", because of --strict");
     }
     return n;
 }
@@ -218,6 +266,7 @@ static bool open_file(struct source *s, const char *path)
     bool is_file =
         s->file.fd >= 0 && (S_ISREG(s->file.was.st_mode) || S_ISBLK(s->file.was.st_mode));
     s->begin = is_file ? lseek(s->file.fd, 0, SEEK_CUR) : -1;
+    s->end_unproven = !is_file;
     return s->file.fd >= 0;
 }
 
@@ -237,7 +286,8 @@ bool source_open(struct source *s, const struct upload_options *o)
                          .path = o->source,
                          .size = -1,
                          .begin = -1,
-                         .strict = o->strict};
+                         .strict = o->strict,
+                         .wants_disk = o->wants_disk};
     if (o->verified != NULL && o->verified->view.count > 0) {
         s->disk = o->verified;
         s->view = s->disk->view;
@@ -318,7 +368,7 @@ int source_describe(struct source *s, const char *name, const char *format, cons
     if (*body_out == NULL) {
         return CLI_USAGE;
     }
-    return s->size >= 0 ? verdict_of_file(s, format) : CLI_OK;
+    return s->size >= 0 ? verdict_of_file(s, format) : verdict_of_head(s, format);
 }
 
 /* A file that is not packed keeps the advantages of a file. */

@@ -28,7 +28,10 @@ struct source {
     int64_t size; /* -1: not known */
     bool strict, warned;
     bool guessed;            /* its format was not given */
-    bool fragment;           /* it is guessed, and one of VMware's files that are no whole disk */
+    bool wants_disk;         /* see upload_options */
+    bool no_disk;            /* it is refused, because it is no disk */
+    bool end_unproven;       /* it is from a pipe, whose producer may have died */
+    bool fixed_vhd;          /* the end of a stream that was taken for raw has shown that */
     struct inspect *inspect; /* of the data in its declared format; NULL: it has ended */
     struct inspect_verdict verdict;
     const char *obstacle;      /* why Nova, Cinder or QEMU will refuse the disk, or NULL */
@@ -75,6 +78,8 @@ long source_read_data(struct source *s, void *data, size_t size);
 /* The same as the body of a request, which is hashed and inspected. @arg: the source. */
 long source_read_body(void *arg, void *data, size_t size);
 
+/* After the last read: whether data with this @verdict must be refused for its missing end. */
+bool source_is_cut(const struct source *s, const struct inspect_verdict *verdict);
 /* Prints what is wrong with the data. @id: of the image; it and @offer are NULL if there is none.
  */
 void source_print_verdict(struct source *s, const char *id, struct format_offer *offer);

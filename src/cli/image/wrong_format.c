@@ -41,6 +41,8 @@ static const char *advice_for(enum data_kind kind)
     case DATA_ARCHIVE:
     case DATA_OVA:
         return "upload the disk that is in the archive, which --unpack does for tar, zip and OVA";
+    case DATA_EMPTY:
+        return "check the download or the program that has made it";
     case DATA_WEB_PAGE:
         return "download the file again, as a server sent a page instead of it";
     default:
@@ -90,6 +92,16 @@ void wrong_format_advice(struct data_type is, const char *id, struct format_offe
     } else {
         (void)snprintf(out, 160, "tessera image set-format %.40s %s", id, is.name);
     }
+}
+
+void wrong_format_print_no_disk(const char *what, struct data_type is)
+{
+    bool may_be_ramdisk = is.kind == DATA_COMPRESSED || is.kind == DATA_COMPRESSED_OTHER;
+    (void)fprintf(stderr,
+                  "tessera: %s is no disk, but %s. To fix it: %s\n"
+                  "tessera: to store these bytes as they are, add --disk-format raw%s\n",
+                  what, is.name, advice_for(is.kind),
+                  may_be_ramdisk ? ", or --disk-format ari for a ramdisk" : "");
 }
 
 const char *wrong_format_obstacle(const json_t *image)

@@ -25,6 +25,9 @@ struct format_offer {
 void wrong_format_advice(struct data_type is, const char *id, struct format_offer *offer,
                          char out[160]);
 
+/* Prints the refusal of the file or download @what, which @is no disk. */
+void wrong_format_print_no_disk(const char *what, struct data_type is);
+
 /* Why Nova, Cinder or QEMU will refuse @image, as the host has noted it; or NULL. */
 const char *wrong_format_obstacle(const json_t *image);
 /* Prints such an @obstacle of the file or image @what: as an error if @fatal, else as a warning. */

@@ -12,6 +12,8 @@
 #include "tessera/model/import_task.h"
 #include "tessera/model/reason.h"
 
+enum { HEAD_MAX = 64 << 10 }; /* of a download, to recognize a server's message */
+
 /* --- what the pipeline reports -------------------------------------------------------------- */
 
 static void on_drain(void *arg)
@@ -126,12 +128,15 @@ static int check_download(const struct import_job *job, struct err *err)
                        "The server has sent an HTML page instead of an image. Perhaps the URL "
                        "leads to a login, or to a page about the file.");
     }
-    const char *text = import_message_name(&job->download.head, job->replay.stored);
-    if (text != NULL) {
+    /* The pipeline's inspection skips kernels and most container formats. */
+    const struct buf *head = &job->download.head;
+    struct data_type is =
+        inspect_no_disk((const uint8_t *)head->data, head->size, job->replay.stored);
+    if (is.kind == DATA_TEXT || is.kind == DATA_WEB_PAGE) {
         return err_set(err, TSR_EMEDIA,
                        "The server has sent %s instead of an image. If you want that very file, "
                        "give its checksum, or download it and upload it.",
-                       text);
+                       is.name);
     }
     if (job->download.end_unproven && inspect_verdict(i)->missing_bytes > 0) {
         return reason_set(err, TSR_EMEDIA, REASON_INCOMPLETE,
@@ -297,8 +302,9 @@ int import_data_store(struct import_job *job, const void *data, size_t size)
         return 0;
     }
     const char *rest = (const char *)data + known;
-    if (job->kind == IMPORT_WEB &&
-        import_message_keep(&job->download.head, rest, size - known) != 0) {
+    size_t room = job->kind == IMPORT_WEB ? HEAD_MAX - job->download.head.size : 0;
+    if (room > 0 &&
+        buf_append(&job->download.head, rest, size - known < room ? size - known : room) != 0) {
         return TSR_ENOMEM;
     }
     (void)pipeline_store(job->pipeline, rest, size - known);

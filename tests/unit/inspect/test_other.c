@@ -161,7 +161,32 @@ static void data_in_a_disk_format_has_no_other_name(void **state)
     free(b.data);
 }
 
-TEST_MAIN(cmocka_unit_test(packed_data_and_archives_have_names),
+static enum data_kind kind_of(const char *head, size_t size, uint64_t total)
+{
+    struct data_type is = inspect_no_disk((const uint8_t *)head, size, total);
+    check_int(inspect_type_named(is.name).kind, is.kind);
+    check_int(inspect_is_no_disk(is.kind), is.name != NULL);
+    return is.kind;
+}
+
+static void only_a_structured_text_may_be_large(void **state)
+{
+    (void)state;
+    enum { LARGE = 2 << 20 };
+    check_int(kind_of("", 0, 0), DATA_EMPTY);
+    check_int(kind_of("gone\n", 5, 5), DATA_TEXT);
+    check_int(kind_of("gone\n", 5, LARGE), DATA_UNREMARKABLE);
+    check_int(kind_of(" {\"a\"", 5, LARGE), DATA_TEXT);
+    check_int(kind_of("<<<<<", 5, LARGE), DATA_UNREMARKABLE);
+    check_int(kind_of("<?xml", 5, LARGE), DATA_TEXT);
+    check_int(kind_of("\xff\xfeo\0k\0", 6, 6), DATA_TEXT);
+    check_int(kind_of("\033[1m!\n", 6, 6), DATA_TEXT);
+    check_int(kind_of("%PDF-", 5, 5), DATA_OTHER);
+    check_int(kind_of("\0gone\n", 6, 6), DATA_UNREMARKABLE);
+}
+
+TEST_MAIN(cmocka_unit_test(only_a_structured_text_may_be_large),
+          cmocka_unit_test(packed_data_and_archives_have_names),
           cmocka_unit_test(the_first_file_of_a_tar_archive_tells_an_ova),
           cmocka_unit_test(old_tar_archives_are_known_by_their_sum),
           cmocka_unit_test(web_pages_are_known_behind_blanks),

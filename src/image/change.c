@@ -62,6 +62,8 @@ static json_t *result_of(enum change_result kind, const json_t *result)
         return image_render(json_obj(result, "image"));
     case RESULT_MEMBER:
         return render_member(json_obj(result, "member"));
+    case RESULT_RECORD:
+        return json_incref(json_obj(result, "image"));
     default:
         return NULL;
     }
@@ -74,7 +76,7 @@ static void submit_cb(struct meta_submit *req, int status, json_t *result, const
     struct err refusal = *err;
     if (status == 0) {
         shown = result_of(c->kind, notice_result(result));
-        if (shown == NULL && c->kind != RESULT_NONE) {
+        if (shown == NULL && c->kind != RESULT_NONE && c->kind != RESULT_RECORD) {
             status = err_set(&refusal, TSR_ENOMEM, "out of memory");
         }
     }

@@ -6,7 +6,12 @@
 #include "tessera/image.h"
 
 /* What becomes of the answer's result. */
-enum change_result { RESULT_NONE, RESULT_IMAGE, RESULT_MEMBER };
+enum change_result {
+    RESULT_NONE,
+    RESULT_IMAGE,
+    RESULT_MEMBER,
+    RESULT_RECORD, /* of the image, as it is stored; NULL if it is too long for a result */
+};
 
 /* Takes @command (NULL: out of memory). @id: command id or NULL. */
 void change_submit(struct image_ctx *ctx, json_t *command, const uint8_t *id,

@@ -339,14 +339,34 @@ static int check_limits(const struct patch *p)
     return 0;
 }
 
-/* The history belongs to the former name, and would make the image an earlier version of its new
- * one. Mirrors and merges repeat a switch of another site, and bring its time along. */
-static void forget_former_name(struct patch *p)
+static bool changes(const struct patch *p, const char *field)
+{
+    return !is(json_str_or(p->record, field, ""), json_str_or(p->fields, field, ""));
+}
+
+/* A client that gives a whole name to another owner states the time of each version again. The
+ * command of release 2.1.0 does not know that. It sends a condition for the listed version, and
+ * one that names the former owner for the hidden ones. */
+static bool gives_whole_name(const struct patch *p, const json_t *operations)
+{
+    const json_t *condition = p->caller->expected;
+    for (size_t i = 0; i < json_array_size(operations); i++) {
+        if (is(name_of(p, json_array_get(operations, i), "path", "exact"), VERSION_PUBLISHED)) {
+            return true;
+        }
+    }
+    return json_object_get(condition, "owner") != NULL ||
+           (condition != NULL && !json_bool(p->record, "os_hidden", false));
+}
+
+/* The history belongs to the former name and owner, and would make the image an earlier version of
+ * its new ones. Mirrors and merges repeat a switch of another site, and bring its time along. */
+static void forget_former_name(struct patch *p, const json_t *operations)
 {
     int64_t published = image_version_published(p->props);
-    bool renames = !is(json_str_or(p->record, "name", ""), json_str_or(p->fields, "name", ""));
+    bool leaves = changes(p, "name") || (changes(p, "owner") && !gives_whole_name(p, operations));
     bool brings_time = published != 0 && published != history_time(p->record);
-    if (renames && !brings_time && !history_is_mirrored(p->caller)) {
+    if (leaves && !brings_time && !history_is_mirrored(p->caller)) {
         image_version_forget(p->props);
     }
 }
@@ -422,7 +442,7 @@ static int run_all(struct patch *p, const json_t *operations, json_t **command_o
     if (rv != 0) {
         return rv;
     }
-    forget_former_name(p);
+    forget_former_name(p, operations);
     rv = check_limits(p);
     if (rv != 0) {
         return rv;

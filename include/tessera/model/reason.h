@@ -22,6 +22,7 @@
     X(DISK_CHOICE, "disk_choice")         /* another disk of the archive must be named */     \
     X(VMDK_PART, "vmdk_part")                                                                 \
     X(INCOMPLETE, "incomplete")                                                               \
+    X(WITHDRAWN, "withdrawn")                                                                 \
     X(UNSAFE, "unsafe")                                                                       \
     X(WRONG_FORMAT, "wrong_format")
 

@@ -89,9 +89,7 @@ static void put_event(const json_t *event)
     buf_auto_t description = {0};
     describe(event, &description);
     const char *at = json_str_or(event, "at", "-"), *text = tsr_need(description.data);
-    /* The previous release sends no actor. */
-    const char *who =
-        json_str_or(event, "actor", json_str_or(event, "user", json_str_or(event, "host", "-")));
+    const char *who = json_str_or(event, "actor", "-");
     char_auto_t *safe = text_replace_controls(tsr_need(strdup(who)), ' ');
     size_t who_width = text_width(safe) > WHO_WIDTH ? text_width(safe) : WHO_WIDTH;
     size_t excess = who_width - WHO_WIDTH, room = WIDTH - TEXT_AT;
@@ -110,17 +108,6 @@ static void put_event(const json_t *event)
 
 /* --- the newest ------------------------------------------------------------------------------ */
 
-/* A host of the previous release ignores the parameter `image`. */
-static void drop_others(const struct listing *l, json_t *events)
-{
-    for (size_t i = l->image[0] != '\0' ? json_array_size(events) : 0; i-- > 0;) {
-        char_auto_t *text = tsr_need(json_text(json_array_get(events, i), NULL));
-        if (strstr(text, l->image) == NULL) {
-            (void)json_array_remove(events, i);
-        }
-    }
-}
-
 /* Up to the limit, into @list, the oldest first. */
 static int read_list(const struct listing *l, json_t *list)
 {
@@ -135,7 +122,6 @@ static int read_list(const struct listing *l, json_t *list)
         (void)snprintf(path, sizeof(path), "/v1/events?limit=%lld%s%s",
                        (long long)(left < PAGE ? left : PAGE), l->filter, marker);
         rv = cli_call(l->cli, "GET", path, NULL, &page);
-        drop_others(l, json_arr(page, "events"));
         json_array_foreach(json_arr(page, "events"), i, event)
         {
             (void)json_array_insert(list, 0, event);
@@ -184,7 +170,6 @@ static int follow(const struct listing *l, int64_t after)
                        WAIT_S, l->filter);
         int status = connection_try(&l->cli->conn, "GET", path, NULL, &page);
         if (status == 200) {
-            drop_others(l, json_arr(page, "events"));
             put_events(l->cli, json_arr(page, "events"));
             after = json_int(page, "next", after);
             rv = fflush(stdout) == 0 ? CLI_OK : CLI_FAILED; /* nobody reads on */

@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "cli/identity/directory.h"
 #include "cli/image/images.h"
 #include "cli/image/lookup.h"
 #include "cli/terminal/table.h"
@@ -11,11 +10,10 @@
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 
-/* Another project's image has no events for the caller, and must not hide a deleted one that has.
- */
+/* A tenant's image must not hide a deleted one of the caller's project, or a public one. */
 static int note_found(struct cli *cli, json_t *image, void *found)
 {
-    if (!directory_is_admin(cli) && !lookup_reaches(cli, LOOKUP_TO_CHANGE, image)) {
+    if (!lookup_reaches(cli, LOOKUP_TO_CHANGE, image)) {
         return CLI_OK;
     }
     *(bool *)found = true;
@@ -79,6 +77,19 @@ static void print_choice(const char *word, json_t *found)
     }
 }
 
+/* No listed image of the caller has the name, so the user may expect another image than @id. */
+static void tell_which(struct cli *cli, const char *id)
+{
+    json_auto_t *image = images_try(cli, id);
+    if (image != NULL && !lookup_reaches(cli, LOOKUP_TO_CHANGE, image)) {
+        char_auto_t *owner = print_safe(json_str(image, "owner"));
+        (void)fprintf(stderr, "tessera: note that this is image %s of project %s\n", id, owner);
+        return;
+    }
+    (void)fprintf(stderr,
+                  "tessera: note that this is image %s, which is hidden, renamed or deleted\n", id);
+}
+
 int event_image_find(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID])
 {
     json_auto_t *found = tsr_need(json_object());
@@ -95,7 +106,7 @@ int event_image_find(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID
         return rv;
     }
     if (json_object_size(found) == 0) {
-        return lookup_id(cli, LOOKUP_TO_READ, word, id_out);
+        return lookup_id(cli, listed ? LOOKUP_TO_CHANGE : LOOKUP_TO_READ, word, id_out);
     }
     if (json_object_size(found) > 1) {
         print_choice(word, found);
@@ -103,9 +114,7 @@ int event_image_find(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID
     }
     (void)str_copy(id_out, CLI_IMAGE_ID, json_object_iter_key(json_object_iter(found)));
     if (strcmp(json_str_or(json_obj(json_obj(found, id_out), "object"), "name", ""), word) == 0) {
-        (void)fprintf(stderr,
-                      "tessera: note that this is image %s, which is hidden, renamed or deleted\n",
-                      id_out);
+        tell_which(cli, id_out);
     }
     return CLI_OK;
 }

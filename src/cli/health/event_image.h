@@ -5,8 +5,9 @@
 
 #include "cli/cli.h"
 
-/* @word is as for lookup_id. A name means a hidden, deleted or renamed image only if no listed one
- * has it whose events the caller sees. Prints the reason of a failure, and returns an exit code. */
+/* @word is as for lookup_id. A name means a hidden, deleted or renamed image, or a tenant's, only
+ * if it selects no listed one for a change. Prints the reason of a failure, and returns an exit
+ * code. */
 int event_image_find(struct cli *cli, const char *word, char id_out[CLI_IMAGE_ID]);
 
 #endif

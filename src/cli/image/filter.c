@@ -101,7 +101,10 @@ static json_t *offered_to(struct cli *cli, const char *member)
 static int read_list(struct cli *cli, struct choice *c, bool hidden)
 {
     const struct filter *f = c->filter;
-    const char *usual = f->pending || f->member != NULL ? "shared" : f->all ? "all" : NULL;
+    /* The versions of one project's names include its community images, whoever asks. */
+    bool takes_all = f->all || (json_str(f->fields, "owner") != NULL &&
+                                (json_str(f->fields, "name") != NULL || f->keep > 0));
+    const char *usual = f->pending || f->member != NULL ? "shared" : takes_all ? "all" : NULL;
     json_auto_t *offered = f->member != NULL ? offered_to(cli, f->member) : NULL;
     const char *visibility =
         offered != NULL ? json_string_value(offered) : json_str_or(f->fields, "visibility", usual);

@@ -125,17 +125,6 @@ static int find_by_part(struct cli *cli, const char *word, json_t *found)
 
 /* --- who asks ------------------------------------------------------------------------------- */
 
-/* A host of 2.0.0 names a token's project only in its quota, where "*" stands for none. */
-static void add_project_of_quota(struct connection *conn, json_t *rights)
-{
-    json_auto_t *answer = NULL;
-    (void)connection_try_checked(conn, "GET", "/v1/quota", NULL, &answer);
-    const char *project = json_str_or(json_obj(answer, "quota"), "project_id", "*");
-    if (json_set_str(rights, "project", strcmp(project, "*") != 0 ? project : "") != 0) {
-        tsr_out_of_memory();
-    }
-}
-
 /* A fixed token shows neither its project nor its roles, so the service is asked, once. If that
  * fails, the token must not get the reach of the local socket. Glance lacks the call. */
 static const json_t *token_rights(const struct cli *cli)
@@ -149,9 +138,6 @@ static const json_t *token_rights(const struct cli *cli)
         rights = status == 200 && json_is_object(answer)
                      ? json_incref(answer)
                      : tsr_need(json_pack("{s:s*}", "project", lacks_call ? NULL : ""));
-        if (json_bool(rights, "admin", false) && json_str(rights, "project") == NULL) {
-            add_project_of_quota(&conn, rights);
-        }
     }
     return rights;
 }

@@ -84,6 +84,7 @@ struct fetch_options {
      * with FETCH_ENCODED. Whatever else it sends is checked in full, as a chunk has many valid
      * forms. */
     struct chunk_proof proof;
+    const uint8_t *counts_for; /* NULL, or a session as in replica_reader_counts_for */
     fetch_cb cb;
     void *arg;
 };

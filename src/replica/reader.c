@@ -463,6 +463,11 @@ void replica_reader_with_frames(struct replica_reader *r)
     r->with_frames = true;
 }
 
+void replica_reader_counts_for(struct replica_reader *r, const uint8_t *session)
+{
+    r->counts_for = session;
+}
+
 void replica_reader_as_guest(struct replica_reader *r)
 {
     end_hold(r);

@@ -57,6 +57,7 @@ struct replica_reader {
     uint64_t offset, end; /* of the range, once the size is known */
     uint64_t length;
     bool want_files, no_files, in_memory, with_frames;
+    const uint8_t *counts_for;
     struct source_set sources;
     struct stored_image stored;        /* a supplier's plain image does without */
     struct replica_supplier *supplier; /* or NULL */

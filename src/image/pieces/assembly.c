@@ -58,6 +58,7 @@ enum assembly_state { WAITING, READING, POLLING, FINISHING, RECORDING };
 /* One pass over the pieces. It ends on the way to WAITING or RECORDING. */
 struct pass {
     struct check_slot *slot;
+    uint8_t session[SESSION_ID_SIZE]; /* of the pipeline */
     struct piece_fanout *listing;
     struct piece_set set; /* before `next`: the pieces as they were read, whatever hosts list now */
     uint32_t next;
@@ -363,6 +364,7 @@ static void read_piece(struct assembly *a)
     }
     replica_reader_in_memory(p->reader);
     replica_reader_with_frames(p->reader);
+    replica_reader_counts_for(p->reader, p->session);
 }
 
 static void advance(struct assembly *a)
@@ -507,7 +509,9 @@ static void begin_pass(struct assembly *a, struct piece_set *set)
     struct pass *p = &a->pass;
     struct err err = {0};
     struct image_stored_form form;
+    pipeline_session_id(a->ctx, p->session);
     const struct pipeline_options o = {
+        .session = p->session,
         .data = a->upload.stages ? PIPELINE_STAGED : PIPELINE_IMAGE,
         .stored_form = pieces_stored_form(&a->upload, &form),
         .image_id = a->upload.image,

@@ -94,11 +94,14 @@ static void assemble(const struct chunk_id *piece, unsigned image)
 {
     struct download d = {.c = &c};
     struct replica_reader *r;
+    uint8_t session[SESSION_ID_SIZE];
+    memset(session, 1, sizeof(session)); /* as upload_open makes it */
     upload_open(&u, &c, 1, 1, image, SIZE, hosts, HOSTS, HOSTS);
     check_ok(replica_reader_open(&c.ctx[1], piece, 0, UINT64_MAX, hosts, 2, false, download_opened,
                                  &d, &r));
     replica_reader_in_memory(r);
     replica_reader_with_frames(r);
+    replica_reader_counts_for(r, session);
     virtual_until(&c.v, &d.opened);
     do {
         d.got = false;

@@ -65,6 +65,9 @@ struct site_link {
     bool sends_password; /* a 401 may be about that, so the request is not sent again */
     enum retry_policy retry;
     bool impatient; /* suspends @retry */
+    /* A host that fails or has no quorum is not asked again on the same connection, because a load
+     * balancer chooses a better one only for a new connection. */
+    bool leaves_failing_host;
 };
 struct site_link site_link_new(struct site *site);
 void site_link_free(struct site_link *link);

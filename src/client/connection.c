@@ -276,7 +276,8 @@ int connection_try_with(struct connection *conn, enum retry_policy retry, const 
     struct site_link link = {.site = &site,
                              .session = is_safe_to_repeat(method, path) ? conn->session : NULL,
                              .sends_password = conn->sends_password,
-                             .retry = retry};
+                             .retry = retry,
+                             .leaves_failing_host = true};
     struct http_client_request request = limits(conn);
     struct http_client_reply reply = {0};
     struct err err = {0};

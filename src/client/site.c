@@ -97,6 +97,12 @@ static int call_trusted(struct site_link *link, struct http_client_request *requ
                    pins->count > 0 ? "it has another fingerprint" : why.msg);
 }
 
+static bool tells_failure(const struct http_client_reply *reply)
+{
+    char age[64];
+    return reply->status >= 500 || http_client_header(reply, "X-Tessera-Stale", age, sizeof(age));
+}
+
 /* @token may be NULL. */
 static int call_once(struct site_link *link, const char *token, struct http_client_request *request,
                      struct http_client_reply *reply, struct err *err)
@@ -125,6 +131,9 @@ static int call_once(struct site_link *link, const char *token, struct http_clie
     r.headers = headers;
     r.header_count = count;
     int rv = call_trusted(link, &r, reply, err);
+    if (rv == 0 && link->leaves_failing_host && tells_failure(reply)) {
+        http_client_session_disconnect(link->session);
+    }
     return rv != 0 ? rv : reply->status;
 }
 

@@ -45,7 +45,7 @@ void connection_free(struct connection *conn);
  * handshake. Over the local socket it does nothing. A request is sent again if the kept connection
  * ends or falls silent, so only those that are safe to repeat use it, and each change still has a
  * connection of its own. Copies of @conn share the kept one, so a copy for another thread must
- * clear `session`. */
+ * clear `session`. A connection that the host has closed meanwhile is replaced without an error. */
 void connection_keep_open(struct connection *conn);
 /* Each call connects anew again. */
 void connection_close(struct connection *conn);

@@ -37,6 +37,8 @@ struct http_client_session *http_client_session_new(void); /* NULL when out of m
  * connect timeout. Otherwise the call waits for as long as for a reply, which outlasts a longer
  * outage of the link. All requests of the session must be safe to repeat, and have no read_body. */
 void http_client_session_replace_silent(struct http_client_session *session);
+/* Between two calls: closes the kept connections. @session may be NULL. */
+void http_client_session_disconnect(struct http_client_session *session);
 void http_client_session_free(struct http_client_session *session);
 
 struct http_client_reply;

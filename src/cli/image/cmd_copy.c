@@ -145,7 +145,6 @@ int cmd_image_copy(struct cli *cli)
         (void)json_set_str(fields, "visibility", "private");
     }
     nova_values_warn(fields);
-    connection_keep_open(&cli->conn);
     int rv;
     if ((rv = cli_connect_image(cli)) != CLI_OK || (rv = fields_resolve(cli, fields)) != CLI_OK ||
         (rv = lookup_record(cli, LOOKUP_TO_OPEN, cli->argv[0], &original)) != CLI_OK) {

@@ -217,7 +217,6 @@ int cmd_image_download(struct cli *cli)
     bool yes = cli_flag(cli, "--yes"), salvages = cli_flag(cli, "--salvage");
     json_auto_t *image = NULL;
     struct output to;
-    connection_keep_open(&cli->conn);
     int rv = cli->argc == 1 ? cli_connect_image(cli) : CLI_USAGE;
     if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK) {
         return rv;

@@ -90,7 +90,6 @@ static int export_to(void *arg, const char *dir)
 {
     struct cli *cli = arg;
     json_auto_t *image = NULL;
-    connection_keep_open(&cli->conn);
     int rv = cli_connect(cli);
     if (rv != CLI_OK || (rv = images_read(cli, cli->argv[0], &image)) != CLI_OK) {
         return rv;

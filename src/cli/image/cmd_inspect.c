@@ -218,7 +218,6 @@ int cmd_image_inspect(struct cli *cli)
     if (is_file) {
         return inspect_file(cli, cli->argv[0], format);
     }
-    connection_keep_open(&cli->conn);
     int rv = cli_connect(cli);
     if (rv == CLI_OK && id_part) {
         rv = cli_take_image(cli);

@@ -195,11 +195,11 @@ int cli_connect(struct cli *cli)
         return CLI_USAGE;
     }
     if (cli->conn.socket != NULL) {
-        connection_close(&cli->conn); /* none is kept here */
         (void)str_copy(cli->conn.base, sizeof(cli->conn.base), "http://localhost");
         (void)str_copy(cli->conn.image_url, sizeof(cli->conn.image_url), cli->conn.base);
         return CLI_OK;
     }
+    connection_keep_open(&cli->conn);
     int rv = cli->conn.cloud != NULL ? CLI_OK : choose_cloud(cli);
     if (rv == CLI_OK) {
         rv = cli_exit_code(connection_log_in(&cli->conn));

@@ -486,7 +486,6 @@ int cmd_image_verify(struct cli *cli)
     if (all == (cli->argc > 0) || cli_needs(v.after != NULL && !all, "--after", "--all")) {
         return CLI_USAGE;
     }
-    connection_keep_open(&cli->conn);
     int rv = cli_connect(cli);
     if (rv != CLI_OK) {
         return rv;

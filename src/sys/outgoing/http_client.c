@@ -625,6 +625,16 @@ void http_client_session_replace_silent(struct http_client_session *session)
     session->replaces_silent = true;
 }
 
+void http_client_session_disconnect(struct http_client_session *session)
+{
+    CURL *fresh = session != NULL ? handle_new() : NULL;
+    if (fresh != NULL) {
+        curl_easy_cleanup(session->curl);
+        session->curl = fresh;
+        session->socket = -1;
+    }
+}
+
 int http_client_session_socket(const struct http_client_session *session)
 {
     return session != NULL ? session->socket : -1;

@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import signal
+import socket
 import threading
 
 import lib
@@ -71,6 +72,58 @@ class Loser(CountingDoor):
         if re.fullmatch(self.pattern, f"{method} {path}") and self.count(self.pattern) == 1:
             raise ConnectionAbortedError
         return reply
+
+
+class Closer(CountingDoor):
+    """Closes each connection after its first reply without announcing that, as a host does with an idle one."""
+
+    def finish_request(self, request, client_address):
+        self.current.socket = request
+        super().finish_request(request, client_address)
+
+    def answer(self, method, path, body, headers):
+        self.current.socket.shutdown(socket.SHUT_RD)
+        return super().answer(method, path, body, headers)
+
+
+class Balancer(CountingDoor):
+    """Gives the first connection to a host that fails with `failure` after the login, and later ones to a healthy host."""
+
+    def __init__(self, cluster, failure):
+        self.failure = failure
+        super().__init__(cluster)
+
+    def answer(self, method, path, body, headers):
+        reply = super().answer(method, path, body, headers)
+        return self.failure if method == "GET" and self.current.requests is self.connections[0] else reply
+
+
+def reading_commands(image):
+    return (("image", "show", "image0"), ("image", "delete", "image1", "image2", image, "--dry-run"), ("host", "show", "host1"), ("quota", "show", "demo"))
+
+
+def is_read(request):
+    return request.startswith("GET ")
+
+
+def all_commands_share(cluster, results, image):
+    for words in reading_commands(image):
+        with CountingDoor(cluster) as door:
+            code, out, err = door.run(*words)
+        results.check(f"{words[0]} {words[1]} succeeds", code == 0 and door.count("GET .*") > 0, out + err)
+        results.equal("all its reads use the connection of its login", list(filter(is_read, sum(door.connections[1:], []))), [])
+        with Closer(cluster) as closer:
+            code, _, err = closer.run(*words)
+        results.check("and also if the host closes each connection", code == 0, err)
+        results.equal("with the same requests", sorted(sum(closer.connections, [])), sorted(sum(door.connections, [])))
+
+
+def failing_host_is_left(cluster, results):
+    for what, failure in (("fails", (503, {}, b'{"error": {"message": "played outage"}}')), ("has no quorum", (200, {"X-Tessera-Stale": "1"}, b"{}"))):
+        with Balancer(cluster, failure) as balancer:
+            code, out, err = balancer.run("status", "--wait", "--timeout", "60s")
+        results.check(f"a command that waits gets away from a host that {what}", code == 0, out + err)
+        results.equal("after its first answer", len(balancer.connections[0]), 2)
 
 
 def one_connection(cluster, results, image, data):
@@ -172,6 +225,8 @@ def body(cluster, results):
         listed = [image["id"] for image in client.list()]
     cluster.settle()
     one_connection(cluster, results, images[0], contents[0])
+    all_commands_share(cluster, results, images[0])
+    failing_host_is_left(cluster, results)
     several_at_once(cluster, results, listed, images[3])
     limited(cluster, results, [image for image in listed if image != images[3]])
     interrupted(cluster, results, sorted(listed, reverse=True))

@@ -6,17 +6,6 @@
 #include "tessera/meta.h"
 #include "tessera/model/image_facts.h"
 
-/* A client's next request may reach another host, so it can rely only on what all of them do. */
-static bool all_hosts_check(struct meta_view *view)
-{
-    json_auto_t *hosts = NULL;
-    bool all = meta_host_list(view, &hosts) == 0;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        all = all && strverscmp(json_str_or(json_array_get(hosts, i), "version", ""), "2.1.0") >= 0;
-    }
-    return all;
-}
-
 bool api_expectation_read(struct api_req *r)
 {
     const char *text = http_header(r->http, IMAGE_EXPECT_HEADER);
@@ -46,9 +35,7 @@ static int compare(struct api_req *r, struct err *err)
     if (rv != 0) {
         return rv;
     }
-    if (all_hosts_check(view)) {
-        http_set_header(r->http, IMAGE_EXPECT_CHECKED_HEADER, "true");
-    }
+    http_set_header(r->http, IMAGE_EXPECT_CHECKED_HEADER, "true");
     /* The handler refuses a caller who cannot see the image. */
     return image_find(view, &r->caller, r->args[0], ACT_SHOW, &record, NULL) == 0
                ? expected_check(r->o->image, view, &r->caller, record, err)

@@ -537,10 +537,10 @@ static void hello_cb(struct peer_call *call, int status, struct peer_bytes head,
                      struct peer_bytes body)
 {
     struct channel *ch = call->arg;
-    uint32_t bits = status == 0 ? hello_decode(head.data, head.size) : 0;
+    (void)head;
     (void)body;
     ch->greeting = false;
-    ch->greeted = (bits & HELLO_ALL) == HELLO_ALL;
+    ch->greeted = status == 0;
     pump(ch);
 }
 
@@ -551,10 +551,9 @@ static void greet(struct channel *ch)
         ch->greeting = false;
         return;
     }
-    hello_encode(HELLO_PACKED, ch->hello_head);
     ch->hello = (struct peer_call){.host_id = ch->host_id,
                                    .type = PEER_HELLO,
-                                   .head = {ch->hello_head, HELLO_SIZE},
+                                   .head = {HELLO_REQUEST, HELLO_SIZE},
                                    .cb = hello_cb,
                                    .arg = ch};
     ch->greeting = true;

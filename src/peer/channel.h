@@ -87,7 +87,6 @@ struct channel {
     struct frame_stream stream;
     /* the first call on a connection for large bodies; all others wait for it */
     struct peer_call hello;
-    uint8_t hello_head[HELLO_SIZE];
     bool greeting; /* it is under way */
     bool greeted;  /* it has succeeded, so frames may have flags and packed bodies */
     struct call_entry *slots[CHANNEL_SLOTS];

@@ -87,18 +87,6 @@ int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out)
     return 0;
 }
 
-void hello_encode(uint32_t bits, uint8_t out[HELLO_SIZE])
-{
-    put_u32(out, bits);
-}
-
-uint32_t hello_decode(const void *head, size_t size)
-{
-    struct reader r = reader_of(head, size);
-    uint32_t bits = read_u32(&r);
-    return r.failed ? 0 : bits;
-}
-
 void frame_stream_init(struct frame_stream *s)
 {
     memset(s, 0, sizeof(*s));

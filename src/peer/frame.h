@@ -52,14 +52,12 @@ size_t frame_encode(const struct frame *f, uint8_t *out);
  * unpacked size of a packed body is not known yet. */
 int frame_decode(const uint8_t in[FRAME_HEADER], struct frame *out);
 
-/* A client begins a connection for large bodies with a HELLO, whose head is a u32 of these bits.
- * The head of the reply has the bits that the server understands as well. Unless it has all of
- * them, the client uses none. */
-enum { HELLO_PACKED = 1, HELLO_MORE = 2, HELLO_ZSTD = 4, HELLO_HASHES = 8, HELLO_SIZE = 4 };
-enum { HELLO_ALL = HELLO_PACKED | HELLO_MORE | HELLO_ZSTD | HELLO_HASHES };
-void hello_encode(uint32_t bits, uint8_t out[HELLO_SIZE]);
-/* A later version may send more bytes. */
-uint32_t hello_decode(const void *head, size_t size);
+/* A client begins a connection for large bodies with a HELLO. After one that succeeds, frames may
+ * have all flags and packed bodies. Only 2.1.0 reads the heads, which have a bit for each of these
+ * abilities in a u32. */
+#define HELLO_REQUEST "\x01\0\0\0"
+#define HELLO_REPLY "\x0f\0\0\0"
+enum { HELLO_SIZE = 4 };
 
 /* Cuts a stream of bytes into frames. After FRAME_READY the owner looks at `frame` and provides
  * memory with frame_stream_place, or none, to skip the payload. After FRAME_COMPLETE it takes what

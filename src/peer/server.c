@@ -445,10 +445,9 @@ static bool request_begin(struct link *l)
 
 static void answer_hello(struct link *l, struct served *s)
 {
-    uint8_t head[HELLO_SIZE];
-    l->packs = (hello_decode(s->req.head.data, s->req.head.size) & HELLO_PACKED) != 0;
-    hello_encode(HELLO_ALL, head);
-    served_reply(&s->req, 0, (struct peer_bytes){head, sizeof(head)}, (struct peer_bytes){NULL, 0});
+    l->packs = true;
+    served_reply(&s->req, 0, (struct peer_bytes){HELLO_REPLY, HELLO_SIZE},
+                 (struct peer_bytes){NULL, 0});
 }
 
 static bool open_to_caches(enum peer_call_type type)

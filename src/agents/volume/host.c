@@ -44,9 +44,6 @@ static void greet_daemon(struct volume_host *h)
     enum reason reason = reason_of(rv, &h->silent);
     if (reason == REASON_NO_CLUSTER || reason == REASON_NEW_HOST) {
         h->silent.code = TSR_EAGAIN;
-    } else if (rv == TSR_ENOENT) {
-        (void)err_set(&h->silent, TSR_ENOTSUP,
-                      "the running tesserad is too old for volumes: upgrade and restart it");
     }
     (void)str_copy(h->cluster, sizeof(h->cluster), json_str_or(h->daemon, "cluster_id", ""));
     (void)snprintf(h->id, sizeof(h->id), "%lld", (long long)json_int(h->daemon, "host_id", 0));

@@ -96,8 +96,7 @@ static bool take_download(void *role, struct http_req *req)
     return !r->reporter.removed && cache_download(r->cache, req);
 }
 
-/* The path tells the image where the cache or a host of 2.0.0 answers. Otherwise the proxy takes it
- * from the reply. */
+/* The path tells the image where the cache answers. Otherwise the proxy takes it from the reply. */
 static void note_kind(struct http_req *req)
 {
     const char *path = http_path(req), *last = strrchr(path, '/');

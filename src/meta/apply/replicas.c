@@ -1,6 +1,4 @@
-/* How many replicas one image should have, whatever the cluster's setting says. Hosts of the first
- * release do not know this command, so cluster/placement/image_replicas.c sends it only when there
- * are none. */
+/* How many replicas one image should have, whatever the cluster's setting says. */
 #include "meta/apply/apply.h"
 
 int apply_image_replicas(struct apply *a, const json_t *cmd)

@@ -7,7 +7,7 @@ import subprocess
 import threading
 
 import lib
-from lib import file_server, machines, releases, webhook_receiver
+from lib import file_server, machines, webhook_receiver
 from lib.request_gate import RequestGate
 
 PATCH = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
@@ -173,21 +173,14 @@ def rivals(site, results):
         results.equal("a change of other facts refuses nothing", statuses, {204})
 
 
-def beside_the_previous_release(site, results):
-    def is_checked():
-        reply = new.call("PUT", f"/v2/images/{image}/tags/x", None, expecting(name="image"))
-        return reply.status == 204 and "X-Tessera-Expect-Checked" in reply.headers
-
-    old, = site.cluster(1, programs=releases.release())
-    new = site.machine().start()
-    new.join(old)
-    image = old.create("image")
-    results.check("a host promises no check while another one ignores conditions", not is_checked())
-    results.equal("the older host applies the change", record(old, image)["tags"], ["x"])
-    old.stop()
-    old.start()
-    results.check("after the upgrade it does", lib.wait_until(is_checked, 60))
+def check_is_confirmed(site, results):
+    host, = site.cluster(1)
+    path = f"/v2/images/{host.create('image')}/tags/x"
+    for what, headers, confirmed in (("with", expecting(name="image"), True), ("without", {}, False)):
+        reply = host.call("PUT", path, None, headers)
+        results.equal(f"a change {what} a condition succeeds", reply.status, 204)
+        results.equal("and says whether one was checked", "X-Tessera-Expect-Checked" in reply.headers, confirmed)
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("expected_state", verbs_with_filters, routes, rivals, beside_the_previous_release))
+    raise SystemExit(machines.run("expected_state", verbs_with_filters, routes, rivals, check_is_confirmed))

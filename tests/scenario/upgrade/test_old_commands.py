@@ -17,16 +17,8 @@ KEYSTONE = "http://127.0.0.1:9"  # nobody answers there
 FAIL = {"image show of none": 3, "host role, refused": 3, "host remove, refused": 3, "host remove of none": 3, "cluster init, again": 3,
         "cluster join, again": 3, "keystone register": 3, "wrong usage": 2, "no such command": 2,
         "status --check": 1}  # two hosts always have a warning
-# The changelog names these as removed.
-REMOVED = {"image show (text)": {"FIELD", "VALUE"}, "image show over the network (text)": {"FIELD", "VALUE"},
-           "rebalance --dry-run": {"/waits_for_upgrade"}, "password": {"/password"}}
-# Hosts of 2.0.0 have these flags in their reports for those of 1.1.0. The manual has never described them.
-FLAGS = """
-address_ranks address_reclaims caches certificates chunk_digests closed_keys confirms disk_formats fences_late
-formats hands_over id_chosen image_replicas import_stops installed_cert ledger links lists_transfers maps
-metadef_entries mirrors missing_chunks origins owner_messages packs provisional_formats reasons refusals requeue
-shares skips soft_delete staged_archives stored_settings streams survives survivor_record verified_drops
-""".split()
+# The fields and columns of each command that the changelog names as removed.
+REMOVED: dict[str, set[str]] = {}
 
 
 def mixed(folder, command, host):
@@ -174,7 +166,6 @@ def compare(results):
     for what, seen in found.items():
         for name, (code, fields, _) in expected.items():
             gone = sorted(fields - seen[name][1] - REMOVED.get(name, set()))
-            gone = [field for field in gone if field.partition("/report/")[2] not in FLAGS]
             results.check(f"{what}: {name}", code == seen[name][0] and not gone,
                           "" if code == seen[name][0] and not gone else f"exit code {seen[name][0]}, was {code}; fields gone: {gone}; {seen[name][2]}")
 

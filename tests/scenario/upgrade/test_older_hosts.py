@@ -1,5 +1,5 @@
-"""docs/upgrades.md: hosts before 2.0.0 may not run beside this release. A cluster of 1.1.0 is upgraded in the two ways that remain, and any
-other attempt is refused and loses nothing. releases.older says which program plays 1.1.0. Arguments choose stories by their names."""
+"""docs/upgrades.md: hosts before 2.1.0 may not run beside this release. A cluster of 2.0.0 is upgraded in the two ways that remain, and any
+other attempt is refused and loses nothing. releases.older says which program plays 2.0.0. Arguments choose stories by their names."""
 import hashlib
 import sys
 
@@ -7,12 +7,12 @@ import lib
 from lib import blame, machines, releases, remedy, stored
 from lib.releases import OLDER, PREVIOUS
 
-RECORDED = "b785435a"  # the data of 1.1.0
+RECORDED = "698c9f93"  # the data of OLDER
 TOO_OLD = 76
 
 
 def recorded_cluster(site, situation, count):
-    """A cluster that 1.1.0 has stored, running as that version."""
+    """A cluster that OLDER has stored, running as that version."""
     cluster, hosts = stored.on_machines(site, RECORDED, situation, count)
     older = releases.older(site.dir)
     for host in hosts:
@@ -34,7 +34,7 @@ def check_upgraded(results, cluster, hosts, images):
     for image, _ in images:
         hosts[0].must("image", "delete", image, "--yes")
     for host in hosts:
-        results.equal(f"{host.name} has all that 1.1.0 has stored", stored.lost(cluster.answers()["accounts"], stored.read_all(cluster, host.name))[:5], [])
+        results.equal(f"{host.name} has all that {OLDER} has stored", stored.lost(cluster.answers()["accounts"], stored.read_all(cluster, host.name))[:5], [])
         results.check("and takes an upload", host.serves(image := host.upload(99)))
         host.must("image", "delete", image[0], "--yes")
 

@@ -1,5 +1,5 @@
-"""Two hosts with fencing and a virtual IP, of which one runs 1.1.0 although it is too old for that. Neither switches the other off, and
-a leader of this release keeps the address away from it. releases.older says which program plays 1.1.0."""
+"""Two hosts with fencing and a virtual IP, of which one runs 2.0.0 although it is too old for that. Neither switches the other off, and
+a leader of this release keeps the address away from it. releases.older says which program plays 2.0.0."""
 import os
 import pathlib
 import sys

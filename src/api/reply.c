@@ -15,6 +15,7 @@
 #include "tessera/model/reason.h"
 #include "tessera/base/redact.h"
 #include "tessera/base/scoped.h"
+#include "tessera/base/str.h"
 
 /* All replies of the identity service depend on the token, even those for unknown paths. */
 static void set_vary(struct api_req *r)
@@ -121,15 +122,21 @@ static const char *status_title(int status)
     return "Error";
 }
 
+/* A cache turns a PUT of the Image API into calls for a stream, and passes their errors on. */
+static bool is_for_image_api(const struct api_req *r)
+{
+    bool data = r->route != NULL && (r->route->flags & API_DATA) != 0;
+    return r->segments.count > 0 && (data || strcmp(r->segments.segment[0], "v2") == 0) &&
+           r->http != NULL;
+}
+
 /* Errors of the Image API have the form that Glance's would have. false: that is JSON. */
 static bool reply_page(struct api_req *r, int status, const char *message)
 {
-    bool data = r->route != NULL && (r->route->flags & API_DATA) != 0;
-    bool image_api = r->segments.count > 0 && (data || strcmp(r->segments.segment[0], "v2") == 0) &&
-                     r->http != NULL;
-    enum error_form form = image_api ? error_page_form_of(http_header(r->http, "Accept"),
-                                                          http_header(r->http, "User-Agent"))
-                                     : ERROR_JSON;
+    enum error_form form =
+        is_for_image_api(r)
+            ? error_page_form_of(http_header(r->http, "Accept"), http_header(r->http, "User-Agent"))
+            : ERROR_JSON;
     buf_auto_t page = {0};
     if (form == ERROR_JSON) {
         return false;
@@ -183,7 +190,9 @@ static void reply_error(struct api_req *r, int status, const char *reason, const
         api_replied(r);
         return;
     }
-    error_body_repeat_message(r->http, body);
+    if (is_for_image_api(r) || str_starts(http_path(r->http), "/v2/")) {
+        error_body_repeat_message(r->http, body);
+    }
     api_json(r, status, body);
 }
 

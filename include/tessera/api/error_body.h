@@ -7,7 +7,7 @@
 struct http_req;
 
 /* Repeats the message of {"error": {"message": ...}} at the top of @body, where Glance has it, if
- * @req is under /v2 and has asked for JSON. glanceclient does both from 4.14 on. Its earlier
+ * @req has asked for JSON. glanceclient does that from 4.14 on. Its earlier
  * versions accept anything, and crash on a body with a text at its top. */
 void error_body_repeat_message(const struct http_req *req, json_t *body);
 

@@ -19,6 +19,7 @@ PIECE = 16 * lib.MIB
 DATA = bytes(lib.Body(1, lib.MIB))
 OCTETS = {"Content-Type": "application/octet-stream"}
 NOVA = {"User-Agent": "python-glanceclient", "Accept": "*/*"}
+NEW_NOVA = {**NOVA, "Accept": "application/json"}  # from glanceclient 4.14 on
 PATCH = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
 
 
@@ -79,11 +80,14 @@ def same_replies(results, cache, direct):
                 shown.status == 200 and [shown.json()[key] for key in ("status", "size", "os_hash_value")])
 
     def compare(what, status, body=DATA, fields=None, prepare=lambda _: None, account="admin", headers=None):
-        for chunked, agent in ((False, {}), (True, NOVA)):
+        for chunked, agent in ((False, {}), (True, NOVA), (True, NEW_NOVA)):
             with cache.client(account) as through, lib.Client(direct.cluster, direct.name, account) as host:
                 got, wanted = (outcome(client, body, fields or {}, prepare, chunked=chunked, headers={**agent, **(headers or {})})
                                for client in (through, host))
-            results.equal(f"{what}, {'chunked' if chunked else 'with a length'}: {status} as from a host", (got[0], got), (status, wanted))
+            how = f"chunked, accepting {agent['Accept']}" if chunked else "with a length"
+            results.equal(f"{what}, {how}: {status} as from a host", (got[0], got), (status, wanted))
+            if agent is NEW_NOVA and status >= 400:
+                results.check("with the reason where glanceclient looks for it", "message" in json.loads(got[2]))
 
     compare("data", 204)
     compare("one byte", 204, b"x")
@@ -117,6 +121,8 @@ def quota(results, cache, direct):
         got = [client.upload(image, blocks(24), headers=NOVA) for client, image in zip((through, host), images)]
         seen = [(reply.status, reply.headers["Content-Type"], re.sub(rb"needs \d+", b"", reply.data)) for reply in got]
         results.equal("a body that outgrows the quota gets a host's 413", (got[0].status, seen[0]), (413, seen[1]))
+        refusal = through.upload(images[0], blocks(24), headers=NEW_NOVA).json()
+        results.equal("whose reason a new glanceclient finds", refusal.get("message"), refusal["error"]["message"])
         results.equal("and leaves a queued image without an upload", (host.show(images[0]).json()["status"], streams(host, images[0])), ("queued", []))
         results.equal("which takes data that fills the quota exactly", through.upload(images[0], blocks(20), headers=NOVA).status, 204)
         direct.call("DELETE", path)

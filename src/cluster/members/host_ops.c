@@ -14,6 +14,7 @@
 
 #include "cluster/endpoint/move_cause.h"
 #include "cluster/health.h"
+#include "cluster/holdings.h"
 #include "cluster/lease.h"
 #include "cluster/members/host_ops.h"
 #include "cluster/members/hosts.h"
@@ -622,6 +623,33 @@ void host_op_remove(struct cluster_op *op)
     }
 }
 
+/* A drain moves the replicas of images. The pieces of unfinished uploads and orphans stay. */
+static void uploads_listed(struct cluster *c, void *arg, int status, json_t *result)
+{
+    struct cluster_op *op = arg;
+    const char *name = json_str_or(op->args, "host", "");
+    (void)c;
+    if (status == 0 && json_arr(result, "pieces") != NULL) {
+        op_fail(op, TSR_ECONFLICT,
+                "host %.40s has pieces of an unfinished upload to image %.36s, which a drain does "
+                "not move: finish that upload, delete the image, or wait until the upload expires",
+                name, json_str_or(result, "image", "?"));
+    } else {
+        op_fail(op, TSR_ECONFLICT,
+                "host %.40s still has data: wait until `tessera drain %.40s` has ended. If it has, "
+                "`tessera orphans` shows data that belongs to no image",
+                name, name);
+    }
+}
+
+static void refuse_draining(struct cluster_op *op, uint64_t host)
+{
+    holdings_ask(op->c, host, "replica.check",
+                 json_pack("{s:o,s:b,s:s,s:i}", "manifest", json_sprintf("%064d", 0), "quick", true,
+                           "upload", "", "from", 0),
+                 GUARD_WAIT_MS, uploads_listed, op);
+}
+
 /* Args: host, role: "image" (stores images) or "witness" (votes, stores none). */
 void host_op_role(struct cluster_op *op)
 {
@@ -647,6 +675,8 @@ void host_op_role(struct cluster_op *op)
         op_fail(op, TSR_ECONFLICT, "host %s is the only one that stores images", name);
     } else if (role == HOST_WITNESS && (!health_fresh(c, host->id) || report->json == NULL)) {
         op_fail(op, TSR_EUNAVAILABLE, "host %s does not say what it stores", name);
+    } else if (role == HOST_WITNESS && replicas > 0 && host->leaving) {
+        refuse_draining(op, host->id);
     } else if (role == HOST_WITNESS && replicas > 0) {
         op_fail(op, TSR_ECONFLICT,
                 "host %s holds %s: drain it first, or remove it, run `tessera host reset` on it, "

@@ -14,11 +14,13 @@
 #include "cli/health/doctor.h"
 #include "tessera/base/assert.h"
 #include "tessera/model/old_text.h"
+#include "tessera/model/ports.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/built.h"
 #include "tessera/sys/cert.h"
 #include "tessera/sys/fs.h"
+#include "tessera/sys/port.h"
 #include "tessera/sys/process.h"
 #include "tessera/sys/usable.h"
 #include "tessera/model/warning_codes.h"
@@ -73,11 +75,11 @@ void doctor_settings(struct doctor *d)
 
 /* --- ports ---------------------------------------------------------------------------------- */
 
-static struct addrinfo *look_up(const char *address, bool passive, const char **why)
+static struct addrinfo *look_up(const char *address, const char **why)
 {
     char host[256], port_text[8];
     uint16_t port;
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = passive ? AI_PASSIVE : 0};
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *list = NULL;
     if (config_address(address, host, sizeof(host), &port) != 0) {
         *why = "it is not an address";
@@ -113,7 +115,7 @@ static const char *try_connect(const struct addrinfo *a)
 const char *doctor_reach(const char *address)
 {
     const char *why = NULL;
-    struct addrinfo *list = look_up(address, false, &why);
+    struct addrinfo *list = look_up(address, &why);
     for (const struct addrinfo *a = list; a != NULL; a = a->ai_next) {
         why = try_connect(a);
         if (why == NULL) {
@@ -126,19 +128,10 @@ const char *doctor_reach(const char *address)
     return why;
 }
 
-static void check_port(struct doctor *d, const char *setting, const char *address)
+static void find_port(void *arg, const char *setting, const char *address, const struct err *why)
 {
-    const char *why = NULL;
-    struct addrinfo *list = look_up(address, true, &why);
-    int error = 0, on = 1;
-    if (list != NULL) {
-        int fd = socket(list->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-        error = fd >= 0 && bind(fd, list->ai_addr, list->ai_addrlen) != 0 ? errno : 0;
-        (void)close(fd);
-        freeaddrinfo(list);
-    }
-    if (error == EADDRINUSE) {
+    struct doctor *d = arg;
+    if (why->code == TSR_EEXIST) {
         char remedy[400];
         (void)snprintf(
             remedy, sizeof(remedy),
@@ -150,23 +143,15 @@ static void check_port(struct doctor *d, const char *setting, const char *addres
             setting);
         doctor_find(d, "PORT_IN_USE", remedy, "%s = %s: another program listens there", setting,
                     address);
-    } else if (error != 0 || why != NULL) {
+    } else {
         doctor_find(d, "ADDRESS_UNKNOWN", "Set an address that `ip address` shows, and restart.",
-                    "%s = %s cannot be used: %s", setting, address,
-                    why != NULL ? why : strerror(error));
+                    "%s = %s cannot be used: %s", setting, address, why->msg);
     }
 }
 
 void doctor_ports(struct doctor *d)
 {
-    for (size_t i = 0; i < d->cfg.api_listen.count; i++) {
-        check_port(d, "api_listen", d->cfg.api_listen.items[i]);
-    }
-    for (size_t i = 0; i < d->cfg.api_listen_plain.count; i++) {
-        check_port(d, "api_listen_plain", d->cfg.api_listen_plain.items[i]);
-    }
-    check_port(d, "peer_listen", d->cfg.peer_listen);
-    check_port(d, "raft_listen", d->cfg.raft_listen);
+    ports_try(&d->cfg, find_port, d);
 }
 
 /* --- disk, clock, certificate ----------------------------------------------------------------- */
@@ -283,7 +268,10 @@ static void check_stopped_cache(struct doctor *d)
                 "the cache does not answer on this machine");
     check_files(d);
     check_clock(d);
-    check_port(d, "peer_listen", d->cfg.peer_listen);
+    struct err why = {0};
+    if (port_try(d->cfg.peer_listen, &why) != 0) {
+        find_port(d, "peer_listen", d->cfg.peer_listen, &why);
+    }
     tell_last_error(d);
 }
 

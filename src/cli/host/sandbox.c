@@ -12,6 +12,7 @@
 #include "tessera/base/str.h"
 #include "tessera/client/clouds.h"
 #include "tessera/model/installed.h"
+#include "tessera/model/ports.h"
 #include "tessera/model/reason.h"
 
 static const char unit[] = "tesserad.service";
@@ -119,6 +120,23 @@ void sandbox_advise(enum sandbox_state state)
     (void)fprintf(stderr, "tessera: before tesserad can set a virtual IP, %s\n", advice);
 }
 
+/* The host would refuse to form a cluster then, so its unit must stay as it is. */
+static bool lacks_a_port(void)
+{
+    struct config cfg;
+    struct err err = {0};
+    if (config_init_defaults(&cfg) != 0) {
+        return false;
+    }
+    int rv = config_load(&cfg, installed_path(INSTALLED_HOST_SETTINGS), &err);
+    bool lacks = (rv == 0 || rv == TSR_ENOENT) && ports_check_free(&cfg, &err) != 0;
+    config_free(&cfg);
+    if (lacks) {
+        (void)fprintf(stderr, "tessera: %s\n", err.msg);
+    }
+    return lacks;
+}
+
 int sandbox_prepare(struct cli *cli, bool needed)
 {
     json_auto_t *answer = NULL;
@@ -131,6 +149,9 @@ int sandbox_prepare(struct cli *cli, bool needed)
     enum sandbox_state state = sandbox_look(cli);
     if (state == SANDBOX_OPEN || state == SANDBOX_UNKNOWN) {
         return CLI_OK;
+    }
+    if (state == SANDBOX_CLOSED && lacks_a_port()) {
+        return CLI_REFUSED;
     }
     if (state == SANDBOX_CLOSED) {
         return sandbox_open(cli) || !needed ? CLI_OK : CLI_FAILED;

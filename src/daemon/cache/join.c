@@ -9,6 +9,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/version.h"
+#include "tessera/model/ports.h"
 #include "tessera/sys/cert.h"
 
 enum { REQUEST_MAX = 64 << 10 };
@@ -18,6 +19,7 @@ struct join {
     struct cache_role *role;
     struct http_req *req; /* NULL: the client has left */
     json_t *args, *identity;
+    bool has_ports; /* this cache joins again, and listens already */
     int status;
     struct err err;
 };
@@ -46,7 +48,11 @@ static int join_cluster(struct join *j)
     const struct daemon *d = j->role->d;
     json_auto_t *reply = NULL;
     char_auto_t *key = NULL;
-    int rv = cert_key_new(&key);
+    int rv = j->has_ports ? 0 : ports_check_free(j->role->cfg, &j->err);
+    if (rv != 0) {
+        return rv;
+    }
+    rv = cert_key_new(&key);
     if (rv != 0) {
         return rv;
     }
@@ -115,6 +121,7 @@ static void on_body(struct http_req *req, int status, const char *data, size_t s
         *j = (struct join){.work = {.loop = r->loop, .run = join_run, .done = join_done},
                            .role = r,
                            .req = req,
+                           .has_ports = r->identity != NULL,
                            .args = json_parse(data, size)};
         r->joining = true;
         http_set_data(req, j);

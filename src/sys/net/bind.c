@@ -17,6 +17,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/str.h"
 #include "tessera/sys/inherited.h"
+#include "tessera/sys/port.h"
 
 enum { LISTEN_BACKLOG = 1024 };
 
@@ -138,7 +139,7 @@ static int socket_bind(const struct net_bound *b, const union conn_address *a, s
     if (b->later) {
         bind_later(fd, family);
     }
-    if (bind(fd, &a->any, size) != 0 || (!shared && listen(fd, 1) != 0)) {
+    if (bind(fd, &a->any, size) != 0) {
         int status = refused(errno, family, why);
         close(fd);
         return status;
@@ -158,7 +159,11 @@ static int tcp_bind_locked(struct net_bound *b, union conn_address *a, socklen_t
         if (status != 0) {
             return status;
         }
+        status = listen(probe, 1) == 0 ? 0 : refused(errno, a->any.sa_family, why);
         close(probe);
+        if (status != 0) {
+            return status;
+        }
     }
     int status = socket_bind(b, a, size, true, &b->fd, why);
     if (status != 0) {
@@ -236,6 +241,21 @@ static int listen_address(const char *text, union conn_address *out, socklen_t *
     }
     freeaddrinfo(found);
     return fits ? 0 : err_set(why, TSR_EINVAL, "that is not an address of IPv4 or IPv6");
+}
+
+int port_try(const char *address, struct err *why)
+{
+    union conn_address a;
+    socklen_t size;
+    int fd = -1;
+    int status = listen_address(address, &a, &size, why);
+    if (status == 0) {
+        status = socket_bind(&(struct net_bound){0}, &a, size, false, &fd, why);
+    }
+    if (status == 0) {
+        close(fd);
+    }
+    return status;
 }
 
 /* --- local sockets -------------------------------------------------------------------------- */

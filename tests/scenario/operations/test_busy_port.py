@@ -1,5 +1,5 @@
 """Another program has one of the host's ports, as HAProxy has on a controller of a cloud. The doctor names the setting before the host
-is in a cluster, and so does the host when it cannot start."""
+is in a cluster. So does the host when it refuses to form one, and when it cannot start."""
 import json
 import socket
 import subprocess
@@ -34,5 +34,35 @@ def each_setting_is_named(site, results):
             results.check("and so does the doctor", any(found.startswith(f"{setting} = ") for found in busy_ports(host)))
 
 
+def files(host):
+    return sorted(str(path) for path in host.data.rglob("*"))
+
+
+def nothing_is_formed(site, results):
+    first, = site.cluster(1)
+    backup, token = first.backup("backup"), first.must("cluster", "token", "create")
+    host = site.machine().start()
+    before = files(host)
+    for setting, port in zip(("api_listen", "peer_listen", "raft_listen"), host.ports):
+        with socket.create_server(("127.0.0.1", port)):
+            for verb, *words in (("cluster init",), ("cluster join", token), ("restore", backup)):
+                code, said = host.command(*verb.split(), *words)
+                results.check(f"{verb} is refused, and names {setting}", code == 3 and f"{setting} = " in said, said)
+                results.equal("and changes nothing", (files(host), list(first.hosts())), (before, ["host1"]))
+    host.must("cluster", "join", token)
+    results.check("the same token works once the ports are free", machines.await_voters(first, host))
+
+
+def cache_does_not_join(site, results):
+    first, = site.cluster(1)
+    token = first.must("cluster", "token", "create", "--role", "cache")
+    cache = site.machine(role="cache").start()
+    with socket.create_server(("127.0.0.1", cache.ports[0])):
+        code, said = cache.command("cluster", "join", token)
+    results.check("a cache is refused too", code == 3 and "api_listen = " in said, said)
+    with socket.create_server(("127.0.0.1", cache.ports[2])):
+        results.equal("but needs no port for consensus", cache.command("cluster", "join", token)[0], 0)
+
+
 if __name__ == "__main__":
-    raise SystemExit(machines.run("busy_port", each_setting_is_named))
+    raise SystemExit(machines.run("busy_port", each_setting_is_named, nothing_is_formed, cache_does_not_join))

@@ -12,8 +12,9 @@
 // The panel has a button for those with `button`. It shows those with `apart` beside the facts that they change.
 import { call, frozen, setField } from './api.js';
 import { askToChange, itOrThem, leftOut, what } from './batch.js';
-import { hiddenVersionsOf, narrowVersions } from './closing.js';
+import { hiddenVersionsOf, narrowVersions, readAllMembers } from './closing.js';
 import { attempt } from './dialog.js';
+import { projectName } from './directory.js';
 import { FORMATS, ambiguousNames } from './fields.js';
 import { versionMark, publishedAt } from './history.js';
 import { conditionOf, hasData, isDeleted, kindOf, nameOf, now, ownerOf, readNamed, warnOfSecondMatch } from './list.js';
@@ -23,7 +24,7 @@ import { isAdmin, session } from './session.js';
 import { KNOWN_BY } from './shown.js';
 import { html, note, notify } from './ui.js';
 import { count } from './words.js';
-import { each } from './work.js';
+import { each, optional } from './work.js';
 
 const fromModule =
   (load, name) =>
@@ -75,12 +76,23 @@ export const audiences = {
   public: 'Public: in everybody’s list',
 };
 
+const MEMBERS_READ = 200; // images of a selection, above which the question does not name their former members
+
+/** `former` has the projects that “Shared” would give an image back, unless that is unknown. */
+async function readAudience(images) {
+  const hidden = (await hiddenVersionsOf(images)).filter((image) => image.visibility !== 'private');
+  const unshared = images.filter((image) => image.visibility !== 'shared');
+  const members = unshared.length <= MEMBERS_READ && (await optional(each(unshared, readAllMembers)));
+  return { hidden, former: members && [...new Set(members.flat())].sort() };
+}
+
 /** If the images differ, nothing is chosen at first. Otherwise a stray Enter would give all the visibility of one. */
-function visibilityQuestion(images, hidden) {
+function visibilityQuestion(images, { hidden, former }) {
+  const returning = former ? former.map(projectName).join(', ') : 'all former members';
   const choice = ([value, words]) =>
     html`<p><label><input type="radio" name="wanted" value=${value} required
       ?checked=${images.every((i) => i.visibility === value)} />
-      ${words}${value === 'shared' ? ', or chose earlier' : ''}</label></p>`;
+      ${words}${value === 'shared' && returning ? `, and again ${returning}` : ''}</label></p>`;
   const closes = 'A narrower choice also closes these hidden versions, and a wider one does not open them.';
   const others = remarkOn(hidden, closes, 'Hidden versions');
   const isOpen = (version) => version.visibility !== 'private';
@@ -93,14 +105,16 @@ function visibilityQuestion(images, hidden) {
 /** For a change of one version alone: the view of the others that it leaves as they are. */
 const only = (images, sentence, fits) => images.length === 1 && otherVersions(images[0], sentence, fits);
 
-/** The hosts bring a version back hidden if its name has gone on without it. */
-async function undelete({ id, os_hidden: wasHidden }, values, options) {
+/** The hosts bring a version back hidden and narrowed if its name has gone on without it. */
+async function undelete({ id, os_hidden: wasHidden, visibility }, values, options) {
   const image = await call('POST', `/v1/deleted-images/${id}/undelete`, { ...options, ms: 20000 });
-  if (image.os_hidden && !wasHidden) {
-    notify(`${nameOf(image)} is back among the hidden images, because another version of it is listed.`);
+  if (image.os_hidden && (!wasHidden || image.visibility !== visibility)) {
+    notify(`${nameOf(image)} is back among the hidden images and ${image.visibility}, because it has a later version.`);
   }
   await warnOfSecondMatch(image);
 }
+
+const isPublished = (image) => isPresent(image) && hasData(image) && !!publishedAt(image);
 
 /** Only the panel knows the other versions. */
 const mayHaveEarlier = ({ id }) =>
@@ -173,14 +187,14 @@ export const ACTIONS = {
     many: 'button',
     right: 'modify_image',
     fits: isPresent,
-    look: async (images) => (await hiddenVersionsOf(images)).filter((image) => image.visibility !== 'private'),
+    look: readAudience,
     question: visibilityQuestion,
     done: 'changed',
     sets: ({ wanted }) => ({ visibility: wanted }),
     call: (image, { wanted }, options) => setField(image.id, 'visibility', wanted, options),
     // A selection may have thousands of images without any versions.
     follows: (image, { wanted, found, alone }, signal) =>
-      (alone || found.some(({ name }) => name === image.name)) && narrowVersions(image, wanted, signal),
+      (alone || found.hidden.some(({ name }) => name === image.name)) && narrowVersions(image, wanted, signal),
   },
   owner: {
     label: 'Change owner…',
@@ -268,7 +282,14 @@ export const ACTIONS = {
     label: 'Roll back…',
     button: true,
     right: 'modify_image',
-    fits: (image) => hasData(image) && !image.os_hidden && !!publishedAt(image) && mayHaveEarlier(image),
+    fits: (image) => isPublished(image) && !(image.os_hidden && versionMark(image)) && mayHaveEarlier(image),
+    open: versions('rollBack'),
+  },
+  // The same for a bad build that a later one has replaced. “Roll back” would read as going back to it.
+  withdraw: {
+    label: 'Withdraw…',
+    right: 'modify_image',
+    fits: (image) => isPublished(image) && versionMark(image) === 'earlier',
     open: versions('rollBack'),
   },
   // The host checks the data before it accepts the format.
@@ -290,7 +311,7 @@ export const ACTIONS = {
     right: 'delete_image',
     fits: isDeleted,
     done: 'undeleted',
-    question: forSeveral('Undelete', 'They can be used again. One comes back hidden if a later version is listed.'),
+    question: forSeveral('Undelete', 'They can be used again. One comes back hidden if its name has a later version.'),
     call: undelete,
   },
   purge: { label: 'Purge…', many: 'button', right: 'delete_image', fits: isDeleted, open: deletion('purge') },

@@ -3,11 +3,11 @@
 import { call, readList, setField } from './api.js';
 import { ifStopped } from './dialog.js';
 import { Failure, reworded, unlessGone } from './failure.js';
-import { endOfId, openness } from './history.js';
-import { nameOf, readNamed } from './list.js';
+import { endOfId, lastVersion, openness, publishedAt } from './history.js';
+import { nameOf, readAbout, readNamed, readVersions } from './list.js';
 import { KNOWN_BY, afterLook, differenceOf, expecting } from './shown.js';
 import { count } from './words.js';
-import { Stopped, each } from './work.js';
+import { Stopped, each, optional } from './work.js';
 
 const nameKey = ({ owner, name }) => JSON.stringify([owner, name]);
 
@@ -18,13 +18,39 @@ export async function hiddenVersionsOf(images) {
   const owners = [...new Set(listed.map((image) => image.owner))];
   const name = listed.length === 1 ? listed[0].name : undefined;
   const lists = await each(owners, (owner) => readNamed({ owner, name }, true));
-  return lists.flat().filter((image) => names.has(nameKey(image)));
+  const ids = new Set(listed.map(({ id }) => id)); // one may have been hidden since it was read
+  return lists.flat().filter((image) => names.has(nameKey(image)) && !ids.has(image.id));
+}
+
+/** The present record. A dialog that was opened for the listed version is about the name, so it follows a switch. */
+export async function readCurrent(opened) {
+  const image = await call('GET', `/v2/images/${opened.id}`);
+  const isReplaced = !opened.os_hidden && image.os_hidden && publishedAt(image);
+  const last = isReplaced && lastVersion(await readVersions(image));
+  return last && !last.os_hidden ? last : image;
+}
+
+/** The other versions that a member leaves together with this one. */
+export async function versionsWithMembersOf(image) {
+  if (!publishedAt(image)) {
+    return hiddenVersionsOf([image]);
+  }
+  const versions = await readVersions(image);
+  const last = lastVersion(versions);
+  const belongs = (version) => publishedAt(version) || version === last || (version.os_hidden && !image.os_hidden);
+  return versions.filter((version) => version.id !== image.id && belongs(version));
 }
 
 const membersPath = ({ id }) => `/v2/images/${id}/members`;
 /** The members of an image that is not shared are dormant, and read nothing. */
 export const readMembers = async (image) =>
   image.visibility === 'shared' ? (await call('GET', membersPath(image))).members : [];
+
+/** The IDs of its members, also of dormant ones. */
+export const readAllMembers = async (image) =>
+  image.visibility === 'shared'
+    ? (await readMembers(image)).map((member) => member.member_id)
+    : (await readAbout(image)).former_members;
 
 export const removeMember = (image, project, options) =>
   call('DELETE', `${membersPath(image)}/${encodeURIComponent(project)}`, options).catch(unlessGone);
@@ -43,7 +69,7 @@ export async function changeVersions(listed, versions, change, undone, signal) {
   );
   if (refused.length) {
     const [version, error] = refused[0];
-    const which = `${count(refused.length, 'hidden version')} of ${nameOf(listed)}, such as ${endOfId(version)},`;
+    const which = `${count(refused.length, 'other version')} of ${nameOf(listed)}, such as ${endOfId(version)},`;
     const sentence = `${which} ${refused.length === 1 ? 'is' : 'are'} still ${undone}`;
     if (error instanceof Stopped) {
       ifStopped(`${sentence}, because you canceled.`)(error);
@@ -70,11 +96,13 @@ export async function narrowVersions(listed, visibility, signal) {
   return wider;
 }
 
-/** Follows the removal of a member. */
+/** Follows the removal of a member. The hosts leave out unpublished versions, and those of 2.1.0 all others. */
 export async function unshareVersions(listed, project, signal) {
   const isShared = (image) => image.visibility === 'shared';
   const remove = (version, options) => isShared(version) && removeMember(version, project, options);
-  await changeVersions(listed, (await hiddenVersionsOf([listed])).filter(isShared), remove, 'shared', signal);
+  const versions = (await versionsWithMembersOf(listed)).filter(isShared);
+  const members = await each(versions, (version) => optional(readAllMembers(version), [project]));
+  await changeVersions(listed, versions.filter((_, n) => members[n].includes(project)), remove, 'shared', signal);
 }
 
 export const linksPath = ({ id }) => `/v1/images/${id}/links`;

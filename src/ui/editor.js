@@ -3,14 +3,17 @@
 // The dialog may stay open for hours, while a pipeline changes the image. So it sends only what the user has changed.
 import { patch } from './api.js';
 import { button, formFor, smallButton, submitButton } from './button.js';
+import { hiddenVersionsOf } from './closing.js';
 import { open, workIn } from './dialog.js';
 import { Failure } from './failure.js';
 import { asText, isReserved, propertiesOf } from './fields.js';
 import { nameOf, reread, warnOfSecondMatch } from './list.js';
 import { novaWarnings } from './nova.js';
-import { whichVersion } from './preview.js';
+import { otherVersions, whichVersion } from './preview.js';
 import { afterLook, differenceOf, expecting } from './shown.js';
-import { breakable, html, labelled, problem, say, update } from './ui.js';
+import { breakable, html, labelled, nothing, notify, problem, say, update } from './ui.js';
+import { count } from './words.js';
+import { optional } from './work.js';
 
 // ---- texts of several lines -------------------------------------------------------------------
 
@@ -98,6 +101,17 @@ function send(image, present, form, signal) {
   return patch(image.id, [...fields, ...tags], signal, headers);
 }
 
+/** A rename leaves the other versions alone, and closing the new name will not reach them. */
+const leftBehind = (image, some) =>
+  `The name “${image.name}” keeps ${some}, which sharing and the visibility of the renamed image no longer affect.`;
+
+async function tellOfVersionsLeft(before) {
+  const { length } = await optional(hiddenVersionsOf([before]), []);
+  if (length) {
+    notify(`${leftBehind(before, count(length, 'hidden version'))} Look under “Hidden”.`);
+  }
+}
+
 /** Returns whether it has sent anything. After a failure it can be called again. */
 async function save(image, form, signal) {
   const keys = form.rows.map(({ key }) => key);
@@ -115,7 +129,7 @@ async function save(image, form, signal) {
   }
   const saved = await afterLook(image, (present) => send(image, present, form, signal));
   if (saved && saved.name !== form.shown.name) {
-    await warnOfSecondMatch(saved);
+    await Promise.all([warnOfSecondMatch(saved), tellOfVersionsLeft(form.shown)]);
   }
   return !!saved;
 }
@@ -134,13 +148,14 @@ function propertyRow(form, row, n) {
 }
 
 function nameField(original, form) {
-  const setName = (event) => (form.name = withBreaksOf(original, event.target.value));
+  const setName = (event) => ((form.name = withBreaksOf(original, event.target.value)), update());
   return original.match(LINE_BREAK) ? textField('Name', form.name, setName) : html`<input pattern=".{0,255}" title="Up to 255 characters" .value=${form.name} @input=${setName} />`;
 }
 
 export function edit(image) {
   const form = { shown: image, name: image.name ?? '', min_disk: image.min_disk, min_ram: image.min_ram, tags: image.tags.join(', '), rows: propertiesOf(image).map(([key, value]) => rowOf(key, asText(value))), error: null };
   const warnings = novaWarnings();
+  const staying = otherVersions(image, (some) => leftBehind(image, some), (version) => version.os_hidden);
   const minimum = (label, key) => labelled(label, html`<input type="number" min="0" max="2147483647" placeholder="None" .value=${form[key] || ''} @input=${(e) => (form[key] = e.target.value)} />`);
   open((close) => {
     const submit = async () => {
@@ -153,6 +168,7 @@ export function edit(image) {
       <div class="in">
         ${problem(form.error)}${whichVersion(form.shown)}
         ${labelled('Name', nameField(image.name ?? '', form))}
+        ${form.name === image.name || image.os_hidden ? nothing : staying()}
         ${labelled('Tags', html`<input .value=${form.tags} @input=${(e) => (form.tags = e.target.value)} />`, 'Separated by commas')}
         <div class="row">${minimum('Minimum disk, GiB', 'min_disk')}${minimum('Minimum RAM, MiB', 'min_ram')}</div>
         <div class="lab">Properties<span class="sp"></span>${smallButton('Add', () => (form.rows.push(rowOf('', '')), update()))}</div>

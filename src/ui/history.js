@@ -4,6 +4,7 @@ import { dayAndHour } from './words.js';
 
 export const MARK = 'os_glance_version_state';
 const [PUBLISHED, BUILD] = ['os_glance_version_published', 'os_glance_version_build'];
+export const HISTORY = [PUBLISHED, BUILD, MARK];
 
 /** When a switch has listed it, as a text that sorts by time; '' if it has no history. */
 export const publishedAt = (image) => (Date.parse(image[PUBLISHED]) ? image[PUBLISHED] : '');
@@ -31,25 +32,18 @@ export const newestFirst = (images) => [...images].sort((a, b) => (rankOf(a) < r
 /** Rises from private to public. */
 export const openness = (visibility) => ['private', 'shared', 'community', 'public'].indexOf(visibility);
 
-const contentOf = (image) =>
-  JSON.stringify([image.os_hash_value ?? image.checksum, image.min_disk, image.min_ram, propertiesOf(image).sort()]);
+/** The version that the name means: a listed one, or else the last published one. */
+export function lastVersion(versions) {
+  const sorted = newestFirst(versions);
+  return sorted.find((image) => !image.os_hidden) ?? sorted.find(publishedAt);
+}
 
-/** The last earlier version that can be downloaded, and that differs from the listed one. `faulty` has IDs. */
-export const rollbackTarget = (listed, versions, faulty) =>
-  newestFirst(versions).find(
-    (image) =>
-      versionMark(image) === 'earlier' &&
-      image.status === 'active' &&
-      !faulty.includes(image.id) &&
-      contentOf(image) !== contentOf(listed),
-  );
+const settingOf = ([key, value]) => (`${value}`.length > 60 ? key : `${key}=${value}`);
 
-const isBootSetting = (key) => /^(hw_|(os_type|os_secure_boot|architecture|min_disk|min_ram)$)/.test(key);
-
-/** The tags and boot settings of the loser that the winner lacks, in words. */
+/** What the loser has and the winner lacks, in words. */
 export const lossesOf = (loser, winner) => [
   ...loser.tags.filter((tag) => !winner.tags.includes(tag)).map((tag) => `the tag ${tag}`),
-  ...Object.keys(loser)
-    .filter((key) => isBootSetting(key) && loser[key] && !winner[key])
-    .map((key) => `${key}=${loser[key]}`),
+  ...propertiesOf(loser).filter(([key]) => !Object.hasOwn(winner, key)).map(settingOf),
+  ...['min_disk', 'min_ram'].filter((key) => loser[key] && !winner[key]).map((key) => `${key}=${loser[key]}`),
+  ...(loser.protected && !winner.protected ? ['its protection'] : []),
 ];

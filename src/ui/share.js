@@ -1,15 +1,15 @@
 // Giving an image to others: to a project as a member or as its owner, or to any tool as a link.
-import { call, setField } from './api.js';
-import { button, formFor, smallButton, submitButton } from './button.js';
+import { call, patch, setField } from './api.js';
+import { button, formFor, submitButton } from './button.js';
 import { isUnknownId, projectChooser } from './choose.js';
 import {
-  changeVersions, hiddenVersionsOf, linksPath, narrowVersions, readLinksOfName, readMembers, removeMember,
-  unshareVersions,
+  changeVersions, hiddenVersionsOf, linksPath, narrowVersions, readCurrent, readLinksOfName, readMembers, removeMember,
+  unshareVersions, versionsWithMembersOf,
 } from './closing.js';
 import { ask, ifStopped, show, workIn } from './dialog.js';
 import { projectName } from './directory.js';
 import { Failure, unlessGone } from './failure.js';
-import { endOfId, versionMark, openness } from './history.js';
+import { HISTORY, endOfId, openness, publishedAt } from './history.js';
 import { nameOf, ownerOf, readAbout, reread, warnOfSecondMatch } from './list.js';
 import { otherVersions, remarkOn, whichVersion } from './preview.js';
 import { mayNow } from './rights.js';
@@ -33,16 +33,37 @@ const AUDIENCE = [...KNOWN_BY, 'visibility', 'os_hidden'];
 
 const isOpenToAll = (image) => openness(image.visibility) > openness('shared');
 
-/** What the dialog shows. `behind` has a project for each hidden version that is shared with it. */
-async function readSharing({ id }) {
-  const image = await call('GET', `/v2/images/${id}`);
-  const [members, about, hidden] = await Promise.all([
+/**
+ * What the dialog shows. `behind` has {project, version} for each member of another version, and `open` those that
+ * everybody can use. `left` are the hidden versions that a rename has left behind since the dialog was opened.
+ */
+async function readSharing(opened) {
+  const image = await readCurrent(opened);
+  const [members, about, others, left] = await Promise.all([
     readMembers(image),
     image.visibility === 'shared' ? null : readAbout(image),
-    hiddenVersionsOf([image]),
+    versionsWithMembersOf(image),
+    image.name === opened.name ? [] : hiddenVersionsOf([opened]),
   ]);
-  const behind = (await each(hidden, (version) => optional(readMembers(version), []))).flat().map((m) => m.member_id);
-  return { image, members, former: about?.former_members ?? [], behind, open: hidden.filter(isOpenToAll) };
+  const membersOf = async (version) =>
+    (await optional(readMembers(version), [])).map((member) => ({ project: member.member_id, version }));
+  const behind = (await each(others, membersOf)).flat();
+  const shown = { image, members, former: about?.former_members ?? [], behind, open: others.filter(isOpenToAll) };
+  const kept = `These hidden versions have kept the name “${opened.name}”. This dialog changes nothing for them.`;
+  return { ...shown, remarks: [remarkOnOpen(shown), remarkOn(left, kept, 'Versions of the former name')] };
+}
+
+/** Such as "the listed version and 2 hidden versions". */
+function versionsInWords(versions) {
+  const hidden = versions.filter((version) => version.os_hidden).length;
+  const parts = [hidden < versions.length && 'the listed version', hidden && count(hidden, 'hidden version')];
+  return parts.filter(Boolean).join(' and ');
+}
+
+function remarkOnOpen({ image, open }) {
+  const advice = image.os_hidden ? '' : ' To end that, confirm this image’s “Visibility…”.';
+  const text = `Everybody can use ${versionsInWords(open)} of this name, member or not.${advice}`;
+  return isOpenToAll(image) ? nothing : remarkOn(open, text, 'Versions that are open to all');
 }
 
 /** `shown` is what the dialog had when the user pressed Share. */
@@ -77,30 +98,43 @@ async function stopSharing({ image }, project, signal) {
   await unshareVersions(image, project, signal);
 }
 
-/** A row for each project that is a member of the image, or only of hidden versions of it. */
-function memberRows({ image, members, behind }, stop) {
+/** Whoever opens a hidden version may mean only that one. */
+function beforeStopping({ image, behind }, project) {
+  const others = behind.filter((entry) => entry.project === project).map(({ version }) => version);
+  return image.os_hidden && others.length > 0 && {
+    title: `Stop sharing all versions of ${nameOf(image)}?`,
+    text: html`<p>A name has one list of members, so the project ${projectName(project)} also loses
+      ${versionsInWords(others)}.</p><p>To close only this hidden version, cancel, and make it private.</p>`,
+    yes: 'Stop sharing all',
+  };
+}
+
+/** A row for each project that is a member of the image, or only of other versions of it. */
+function memberRows(shown, stop) {
+  const { image, members, behind } = shown;
   const row = (id) => {
     const status = members.find((m) => m.member_id === id)?.status;
     const doubt = status === 'pending' && isUnknownId(id) ? '; this ID could not be checked' : '';
-    const hidden = behind.filter((other) => other === id).length;
-    const versions = hidden && `${status ? 'also' : 'still'} has ${count(hidden, 'hidden version')}`;
+    const others = behind.filter(({ project }) => project === id).map(({ version }) => version);
+    const versions = others.length && `${status ? 'also' : 'still'} has ${versionsInWords(others)}`;
+    const how = { look: 'btn sm', label: `Stop sharing with ${projectName(id)}`, asks: () => beforeStopping(shown, id) };
     return html`<div class="item"><span><b>${projectName(id)}</b>
         <span class="mut">${[status && ANSWERS[status] + doubt, versions].filter(Boolean).join('; ')}</span></span>
-      ${mayNow('delete_member', image) ? smallButton('Stop sharing', () => stop(id)) : nothing}</div>`;
+      ${mayNow('delete_member', image) ? button('Stop sharing', () => stop(id), how) : nothing}</div>`;
   };
   const accept = html`<p>The other side accepts it on its page Images, or with this command:</p>
     ${command(`openstack image set --accept ${image.id}`)}`;
-  const rows = [...new Set([...members.map((m) => m.member_id), ...behind])].map(row);
-  return [rows, members.length ? accept : html`<p class="mut">It has no members.</p>`];
+  const rows = [...new Set([...members.map((m) => m.member_id), ...behind.map(({ project }) => project)])].map(row);
+  return [rows, members.length ? accept : rows.length ? nothing : html`<p class="mut">It has no members.</p>`];
 }
 
-function sharingNotes({ image, former, open }) {
-  const versions = open.length ? ` That also closes ${count(open.length, 'hidden version')}.` : '';
+function sharingNotes({ image, former, open, remarks }) {
+  const versions = open.length && !image.os_hidden ? ` That also closes ${versionsInWords(open)}.` : '';
   const closes = `Everybody can use it already. Sharing makes it visible to the chosen projects alone.${versions}`;
   const names = former.map(projectName).join(', ');
   const returns = `It was shared before. If you share it again, these projects get it back too: ${names}.`;
   return html`${whichVersion(image)}${isOpenToAll(image) ? note(closes) : nothing}
-    ${former.length ? note(returns) : nothing}`;
+    ${former.length ? note(returns) : nothing}${remarks}`;
 }
 
 export function share(image) {
@@ -109,7 +143,7 @@ export function share(image) {
   const read = async () => (form.shown = await readSharing(image));
   const change = (answer, work) => {
     const { shown } = form;
-    const readAll = () => Promise.all([optional(read()), reread([image.id])]);
+    const readAll = () => Promise.all([optional(read()), reread([shown.image.id])]);
     return workIn(form, (signal) => work(shown, signal).catch(askingAgain(answer)).finally(readAll));
   };
   const submit = (typed, element) =>
@@ -123,7 +157,8 @@ export function share(image) {
       chooser.cleared();
     });
   const stop = (project) => change('Stop sharing', (shown, signal) => stopSharing(shown, project, signal));
-  const alone = image.os_hidden && otherVersions(image, (some) => `This dialog changes nothing for ${some}.`);
+  const scope = publishedAt(image) ? 'A new member gets only this version, and not' : 'This dialog changes nothing for';
+  const alone = image.os_hidden && otherVersions(image, (some) => `${scope} ${some}.`);
   const body = () => html`${sharingNotes(form.shown)}
     ${formFor(submit, [chooser.field(), submitButton('Share')], 'inline')}${chooser.warning()}
     ${form.shown.members ? memberRows(form.shown, stop) : form.error ? nothing : READING}${alone ? alone() : nothing}`;
@@ -133,22 +168,32 @@ export function share(image) {
 
 // ---- the owner --------------------------------------------------------------------------------
 
-const isEarlier = (version) => versionMark(version) === 'earlier';
-
-/** The earlier versions go with the listed one, so that the new owner can roll back. */
+/** The published versions go with the listed one, so that the new owner can roll back, and withdrawn data stays out. */
 function versionsOfOwner(hidden) {
-  const rest = hidden.filter((version) => !isEarlier(version));
+  const rest = hidden.filter((version) => !publishedAt(version));
   return [
-    remarkOn(hidden.filter(isEarlier), 'These earlier versions go with it.', 'Earlier versions'),
+    remarkOn(hidden.filter(publishedAt), 'These published versions go with it.', 'Published versions'),
     remarkOn(rest, 'These hidden versions keep their owner.', 'Other versions'),
   ];
 }
 
+/** A version keeps its history if the patch states that again. One that goes alone must not enter another history. */
+function patchOfOwner(version, owner, keepsHistory) {
+  const stated = HISTORY.filter((key) => Object.hasOwn(version, key));
+  const operation = (key) => ({ path: `/${key}`, ...(keepsHistory ? { op: 'add', value: version[key] } : { op: 'remove' }) });
+  return [{ op: 'replace', path: '/owner', value: owner }, ...stated.map(operation)];
+}
+
+/** The listed version goes last. If a quota stops the work, the same dialog can then finish it. */
 async function giveAway({ image, hidden }, owner, signal) {
-  const give = ({ id }, options) => setField(id, 'owner', owner, options);
-  const given = await asShown(image, PREVIEWED, (headers) => give(image, { signal, headers }), { owner });
-  await changeVersions(image, hidden.filter(isEarlier), give, 'with the former owner', signal);
-  await warnOfSecondMatch(given);
+  const give = (version, { headers }) => patch(version.id, patchOfOwner(version, owner, !image.os_hidden), signal, headers);
+  const ifAsShown = (change) => asShown(image, PREVIEWED, change, { owner });
+  await ifAsShown(() => null);
+  const help = 'The listed version has kept its owner too. Press Change owner again to go on.';
+  await changeVersions(image, hidden.filter(publishedAt), give, 'with the former owner', signal).catch((error) =>
+    Promise.reject(Object.assign(error, { help: `${error.help ?? ''} ${help}` })),
+  );
+  await warnOfSecondMatch(await ifAsShown((headers, present) => give(present, { headers })));
 }
 
 export async function changeOwner(image) {
@@ -216,12 +261,15 @@ const beforeRevokingAll = (image, all) => ({
   yes: 'Revoke all',
 });
 
-export function links(image) {
-  const form = { links: null, made: null };
-  const read = async () => (form.links = await readLinksOfName(image));
+export function links(opened) {
+  const form = { image: opened, links: null, made: null };
+  const read = async () => {
+    const image = await readCurrent(opened);
+    Object.assign(form, { image, links: await readLinksOfName(image) });
+  };
   const create = async ({ seconds }) => {
-    const body = { seconds: Number(seconds) };
-    const work = async (signal) => (form.made = await call('POST', linksPath(image), { body, signal, ms: 20000 }));
+    const [path, body] = [linksPath(form.image), { seconds: Number(seconds) }];
+    const work = async (signal) => (form.made = await call('POST', path, { body, signal, ms: 20000 }));
     await ((await workIn(form, work, newLink)) && workIn(form, read));
   };
   const revokeOne = async (link, signal) => {
@@ -231,8 +279,10 @@ export function links(image) {
     update();
   };
   const revoke = (some) => workIn(form, (signal) => each(some, (link) => revokeOne(link, signal)).then(read));
-  const row = (link) =>
-    linkRow(link, image, button('Revoke', () => revoke([link]), { look: 'btn sm', disabled: form.busy }));
+  const row = (link) => {
+    const how = { look: 'btn sm', label: `Revoke ${endOf(link)}`, disabled: form.busy };
+    return linkRow(link, form.image, button('Revoke', () => revoke([link]), how));
+  };
   const life = labelled('Valid for', html`<select name="seconds">${options(LIVES, 3600)}</select>`);
   const creation = () => html`<p>Anybody who has a link can download this image without logging in.
       Use one for tools that only take a URL, such as Proxmox, iPXE or a BMC.</p>
@@ -240,12 +290,12 @@ export function links(image) {
   const resting = html`<p>The links of a deactivated image work again when it is reactivated,
     unless you revoke them.</p>`;
   const list = () => (form.links.length ? form.links.map(row) : html`<p class="mut">It has no links.</p>`);
-  const body = () => html`${whichVersion(image)}${image.status === 'active' ? creation() : resting}
+  const body = () => html`${whichVersion(form.image)}${form.image.status === 'active' ? creation() : resting}
     ${form.made ? newLink(form.made) : nothing}${form.links ? list() : form.error ? nothing : READING}`;
   const buttons = (close, all = form.links) =>
     all?.length > 1
-      ? button('Revoke all…', () => revoke(all), { disabled: form.busy, asks: () => beforeRevokingAll(image, all) })
+      ? button('Revoke all…', () => revoke(all), { disabled: form.busy, asks: () => beforeRevokingAll(opened, all) })
       : nothing;
-  show(`Links to ${nameOf(image)}`, body, { form, done: true, buttons });
+  show(`Links to ${nameOf(opened)}`, body, { form, done: true, buttons });
   workIn(form, read);
 }

@@ -58,11 +58,11 @@ export async function afterLook({ id }, change) {
   }
 }
 
-/** Returns change(headers of its request), or throws Differs if one of these keys is not as in `image`. */
+/** Returns change(headers of its request, present record), or throws Differs if one of the keys is not as in `image`. */
 export const asShown = (image, keys, change, wanted) =>
   afterLook(image, (present) => {
     const difference = differenceOf(image, present, keys, wanted);
-    return difference ? Promise.reject(difference) : change(expecting(present, keys));
+    return difference ? Promise.reject(difference) : change(expecting(present, keys), present);
   });
 
 /** A text that changes when anything does that a question would show of this value, which may contain images. */

@@ -1,8 +1,7 @@
 // What the page concludes from the records of a name's versions.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import test from 'node:test';
-import { MARK, lossesOf, newestFirst, rollbackTarget, standingOf, versionOf } from '../../src/ui/history.js';
+import { MARK, lastVersion, lossesOf, newestFirst, standingOf, versionOf } from '../../src/ui/history.js';
 
 /** The hosts publish versions only a microsecond apart. */
 const version = (n, mark, more = {}) => ({
@@ -17,23 +16,12 @@ const version = (n, mark, more = {}) => ({
   ...more,
 });
 
-test('a rollback goes to the last earlier version that is of use', () => {
-  const listed = version(9);
-  const versions = [
-    version(1, 'earlier'),
-    version(2, 'earlier'),
-    version(3, 'earlier'), // its data is lost
-    version(4, 'earlier', { status: 'deactivated' }),
-    version(5, 'earlier', { checksum: listed.checksum }),
-    version(6, 'withdrawn'),
-    version(7, undefined, { os_hidden: true }),
-    version(8, 'earlier', { os_hidden: false }),
-    listed,
-  ];
-  assert.equal(rollbackTarget(listed, versions, [versions[2].id]), versions[1]);
-  assert.equal(rollbackTarget(listed, versions.slice(3), []), undefined);
-  const otherMachine = version(5, 'earlier', { checksum: listed.checksum, hw_firmware_type: 'uefi' });
-  assert.equal(rollbackTarget(listed, [...versions, otherMachine], []), otherMachine);
+test('a name means its listed version, or else the last published one', () => {
+  const unpublished = version(9, undefined, { os_hidden: true, os_glance_version_published: undefined });
+  const hidden = [version(1, 'earlier'), version(3, 'withdrawn'), { ...unpublished, created_at: '2027-02-01T10:00:00Z' }];
+  assert.equal(lastVersion([...hidden, version(2)]).id, version(2).id);
+  assert.equal(lastVersion(hidden), hidden[1]);
+  assert.equal(lastVersion([unpublished]), undefined);
 });
 
 test('versions of one minute differ, and the history orders them', () => {
@@ -49,15 +37,9 @@ test('a mark counts only if it agrees with the listing', () => {
   assert.deepEqual(standings.map(standingOf), ['Hidden, earlier', 'Listed', 'Hidden']);
 });
 
-test('a name loses the tags and the boot settings that the winner lacks', () => {
-  const loser = { tags: ['prod', 'lts'], hw_disk_bus: 'scsi', hw_rng_model: 'virtio', min_disk: 8, by: 'ci' };
+test('a name loses all that the winner lacks', () => {
+  const loser = version(1, 'restored', { tags: ['prod', 'lts'], hw_disk_bus: 'scsi', min_disk: 8, protected: true });
   const winner = { tags: ['lts'], hw_disk_bus: 'sata', min_disk: 0, min_ram: 0 };
-  assert.deepEqual(lossesOf(loser, winner), ['the tag prod', 'hw_rng_model=virtio', 'min_disk=8']);
-});
-
-test('the page knows each boot setting of the hosts', () => {
-  const source = readFileSync(new URL('../../src/model/image_version.c', import.meta.url), 'utf8');
-  const keys = [...source.matchAll(/\(key, "(\w+)"\)/g)].map((match) => match[1]);
-  assert.ok(keys.length >= 4);
-  assert.equal(lossesOf({ tags: [], ...Object.fromEntries(keys.map((key) => [key, 'x'])) }, {}).length, keys.length);
+  const lost = lossesOf({ ...loser, by: 'ci', notes: 'x'.repeat(999) }, winner);
+  assert.deepEqual(lost, ['the tag prod', 'by=ci', 'notes', 'min_disk=8', 'its protection']);
 });

@@ -1,42 +1,23 @@
 """The page shows a name's history, switches between its versions, and closes all of them. Needs Chromium."""
 import json
+import re
 import sys
 
 import lib
 from lib import browser
 from lib.ui_tenants import Team, User
-
-MARK = "os_glance_version_state"
-
-
-def publish(team, name, build, **fields):
-    image = team.add(f"{name}-{build}", f"disk {build}".encode() * 100, **fields)
-    team.call("POST", f"/v1/images/{image}/replace?name={name}&visibility={fields.get('visibility', 'shared')}")
-    return image
-
-
-def members(team, image):
-    return [member["member_id"] for member in team.call("GET", f"/v2/images/{image}/members")["members"]]
-
-
-def listed(team, name):
-    return [image["id"] for image in team.images(f"visibility=all&name={name}")]
-
-
-def asks(me, text):
-    shown = f"[...document.querySelectorAll('dialog')].at(-1)?.innerText.includes({json.dumps(text)})"
-    me.check(f"the dialog says “{text}”", me.page.wait(shown, 60))
+from lib.ui_versions import asks, listed, marks, members, publish
 
 
 def roll_back(me, _):
     team = me.team
     first, second = (publish(team, "app", build) for build in (1, 2))
-    third = publish(team, "app", 3, tags=["prod"], hw_firmware_type="uefi")
+    third = publish(team, "app", 3, tags=["prod"], hw_firmware_type="uefi", os_distro="debian")
     me.open(third)
     for text in (f"build app-1, …{first[-8:]}", "Hidden, earlier"):
         me.sees(text, 60)
     me.does("Roll back")
-    asks(me, "the name loses the tag prod, hw_firmware_type=uefi")
+    asks(me, "the name loses the tag prod, hw_firmware_type=uefi, os_distro=debian")
     me.picture("versions-rollback", narrow=True)
     team.call("DELETE", f"/v2/images/{second}")
     me.click("Roll back", "dialog footer")
@@ -44,8 +25,8 @@ def roll_back(me, _):
     asks(me, first[-8:])
     me.results.equal("nothing is listed that the question has not shown", listed(team, "app"), [third])
     me.answer("Roll back")
-    marks = [team.record(image)[MARK] for image in (first, third)]
-    me.results.equal("the second answer rolls back", (listed(team, "app"), marks), ([first], ["restored", "withdrawn"]))
+    me.results.equal("the second answer rolls back", listed(team, "app"), [first])
+    me.results.equal("and withdraws the bad version", marks(team, (first, third)), ["restored", "withdrawn"])
     me.sees("app has lost the tag prod, hw_firmware_type=uefi")
     me.picture("versions-panel", narrow=True)
     me.click("Dismiss")
@@ -62,34 +43,99 @@ def visibility_of_a_switch(me, partner):
     me.answer("Make current")
     found = team.record(wide)["visibility"], members(team, wide)
     me.results.equal("a wider winner gets the name's audience by default", found, ("shared", [partner.id]))
+    team.call("POST", f"/v2/images/{wide}/members", {"member": "later"})
     team.set(wide, os_hidden=True)
     me.open(old)
     me.does("Make current version")
     asks(me, "No version is listed")
-    asks(me, f"Shared: {partner.id}")
+    asks(me, f"Shared: {', '.join(sorted([partner.id, 'later']))}")
+    me.answer("Make current")
+    me.results.equal("it gets the members of the last version", set(members(team, old)), {partner.id, "later"})
+
+
+def going_back_withdraws_nothing(me, _):
+    team = me.team
+    versions = [publish(team, "steady", build) for build in (1, 2, 3)]
+    me.open(versions[0])
+    me.does("Make current version")
     me.click("Community", "dialog")
     me.answer("Make current")
-    me.results.equal("the chosen visibility counts", team.record(old)["visibility"], "community")
+    me.results.equal("the others stay good", marks(team, versions), ["restored", "earlier", "earlier"])
+    me.results.equal("the chosen visibility counts", team.record(versions[0])["visibility"], "community")
 
 
-def refusals(me, _):
-    """The replies are those of a cluster that has lost the data, and of a host of 2.0.0."""
+def bad_build_that_is_not_listed(me, _):
+    team = me.team
+    versions = [publish(team, "late", build) for build in (1, 2, 3, 4)]
+    me.open(versions[2])
+    me.does("Withdraw", seconds=20)
+    asks(me, "will stay listed")
+    me.picture("versions-withdraw", narrow=True)
+    me.answer("Withdraw")
+    me.results.equal("the listed version stays", marks(team, versions), ["earlier", "earlier", "withdrawn", None])
+    team.as_admin("POST", f"/v2/images/{versions[1]}/actions/deactivate")
+    team.set(versions[3], os_hidden=True)
+    me.open(versions[3])
+    me.does("Roll back")
+    asks(me, f"…{versions[1][-8:]} is skipped, because")
+    me.answer("Roll back")
+    me.results.equal("the host's choice is listed", listed(team, "late"), versions[:1])
+
+
+def withdrawn_data(me, _):
+    team = me.team
+    good, bad = (publish(team, "nightly-bad", build) for build in (1, 2))
+    me.open(bad)
+    me.does("Roll back")
+    me.answer("Roll back")
+    twin = team.add("nightly-bad", b"disk 2" * 100, os_hidden=True)
+    me.open(bad)
+    me.does("Make current version")
+    asks(me, "Publish it again all the same")
+    me.answer("Cancel")
+    me.open(twin)
+    me.does("Make current version")
+    me.click("Make current", "dialog footer")
+    asks(me, "This data was rolled back")
+    me.results.equal("the same data does not come back unasked", listed(team, "nightly-bad"), [good])
+    me.click("Publish it again", "dialog")
+    me.picture("versions-withdrawn-data", narrow=True)
+    me.answer("Make current")
+    me.results.equal("but when the user insists", listed(team, "nightly-bad"), [twin])
+
+
+def public_by_mistake(me, partner):
+    team = me.team
+    first = publish(team, "leaked", 1)
+    team.call("POST", f"/v2/images/{first}/members", {"member": partner.id})
+    second = publish(team, "leaked", 2)
+    team.set(second, visibility="public")
+    me.open(second)
+    me.does("Roll back")
+    asks(me, "it takes an administrator to keep it so")
+    me.check("the user has to choose a visibility", me.page.js("!document.querySelector('dialog form').checkValidity()"))
+    me.click(f"Shared: {partner.id}", "dialog")
+    me.picture("versions-rollback-visibility", narrow=True)
+    me.answer("Roll back")
+    me.results.equal("the name is closed again", [team.record(v)["visibility"] for v in (first, second)], ["shared"] * 2)
+    me.results.equal("and has its members", (listed(team, "leaked"), members(team, first)), ([first], [partner.id]))
+
+
+def lost_data(me, _):
+    """The reply is that of a cluster that has lost the data."""
     old, new = (publish(me.team, "fragile", build) for build in (1, 2))
-    me.page.js("""((real) => window.fetch = async (url, init) => {
-      const [reply, key] = [await real(url, init), Object.keys(window.instead ?? {}).find((k) => url.includes(k))];
-      return key ? new Response(JSON.stringify(instead[key]), reply) : reply;
-    })(fetch)""")
-    lost = {f"image-faults?image={old}": {"images": [{"id": old, "fault": "data_lost"}], "unavailable": []}}
-    for instead, refusal in ((lost, "data of this version is lost"), ({"image-replacement": {}}, "release 2.0.0")):
-        me.open(old)
-        me.does("Make current version")
-        asks(me, "will be listed")
-        me.page.js(f"window.instead = {json.dumps(instead)}")
-        me.click("Make current", "dialog footer")
-        asks(me, refusal)
-        me.page.js("window.instead = null")
-        me.answer("Cancel")
-        me.results.equal("the listed version stays", listed(me.team, "fragile"), [new])
+    me.open(old)
+    me.does("Make current version")
+    asks(me, "will be listed")
+    faults = json.dumps({"images": [{"id": old, "fault": "data_lost"}], "unavailable": []})
+    me.page.js(f"""((real) => window.fetch = async (url, init) => {{
+      const reply = await real(url, init);
+      return url.endsWith('image-faults?image={old}') ? new Response(JSON.stringify({faults}), reply) : reply;
+    }})(fetch)""")
+    me.click("Make current", "dialog footer")
+    asks(me, "data of this version is lost")
+    me.answer("Cancel")
+    me.results.equal("the listed version stays", listed(me.team, "fragile"), [new])
 
 
 def closing(me, partner):
@@ -206,16 +252,23 @@ def lost_reply(me, _):
 
 
 def new_owner(me, partner):
-    versions = [publish(me.team, "moving", build) for build in (1, 2)]
+    versions = [publish(me.team, "moving", build) for build in (1, 2, 3)]
+    me.team.call("POST", f"/v1/images/{versions[2]}/rollback")
     unpublished = me.team.add("moving", b"data", os_hidden=True)
     admin = User(me.page.browser, Team(me.cluster, "ops", "admin"), me.results).enter()
     admin.open(versions[1])
     admin.does("Change the owner")
-    asks(admin, "These earlier versions go with it")
+    asks(admin, "These published versions go with it")
     admin.fill("dialog [name=owner]", "partner")
     admin.answer("Change owner")
     owners = [me.team.record(image)["owner"] for image in (*versions, unpublished)]
-    me.results.equal("the earlier version goes with the listed one", owners, [partner.id, partner.id, me.team.id])
+    me.results.equal("the published versions go with the listed one", owners, [partner.id] * 3 + [me.team.id])
+    me.results.equal("and keep their history", marks(me.team, versions), ["earlier", "restored", "withdrawn"])
+    admin.open(versions[0])
+    admin.does("Change the owner")
+    admin.fill("dialog [name=owner]", "builds")
+    admin.answer("Change owner")
+    me.results.equal("one that goes alone has none", marks(me.team, versions), [None, "restored", "withdrawn"])
     me.check("a copy is offered", admin.app("app.ACTIONS.copy.fits(app.find(app.now.opened.id))"))
     me.cluster.run_tessera("host1", "config", "set", "import_methods", "glance-direct").check_returncode()
     offered = "app.refresh().then(() => app.ACTIONS.copy.fits(app.find(app.now.opened.id)))"
@@ -226,12 +279,13 @@ def new_owner(me, partner):
 def run(cluster, results):
     with browser.Browser() as b:
         me, partner = User(b, Team(cluster, "builds"), results).enter(), Team(cluster, "partner")
-        for step in (roll_back, visibility_of_a_switch, refusals, closing, share_what_has_changed,
+        for step in (roll_back, visibility_of_a_switch, going_back_withdraws_nothing, bad_build_that_is_not_listed,
+                     withdrawn_data, public_by_mistake, lost_data, closing, share_what_has_changed,
                      change_behind_the_look, second_match, hidden_offers, lost_reply, new_owner):
             if step.__name__ in sys.argv[1:] or not sys.argv[1:]:
                 results.note(step.__name__)
                 step(me, partner)
-        me.page.complaints = [text for text in me.page.complaints if "status of 412" not in text]
+        me.page.complaints = [text for text in me.page.complaints if not re.search("status of 41[25]", text)]
         me.close()
 
 

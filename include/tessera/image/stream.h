@@ -34,7 +34,8 @@ int image_stream_init(struct image_stream *s, const char *image, const char *gra
 void image_stream_begin(struct image_ctx *ctx, const struct image_stream *s,
                         const struct image_upload_options *put, image_cb cb, void *arg);
 /* Makes the upload ready for the piece @number of @size bytes, and restarts its life. With @size 0,
- * it only does the latter. There is no result. */
+ * it only does the latter. There is no result. At the quota it may wait for some seconds, so the
+ * image that @s borrows must live until @cb. */
 void image_stream_extend(struct image_ctx *ctx, const struct image_stream *s, uint32_t number,
                          int64_t size, image_cb cb, void *arg);
 /* Seals the upload, unless it is sealed. Result: as that of image_pieces_seal. If the check has

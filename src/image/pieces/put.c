@@ -131,7 +131,7 @@ static void on_fail(void *arg, int status, const struct err *err)
         (void)err_set(&p->err, status, "%s room for more data.",
                       p->hosts.seals_min > 1 ? "Too few hosts have" : "No host has");
     } else if (status == TSR_EMEDIA) {
-        pieces_note_refusal(p->ctx, &p->upload, err);
+        pieces_note_refusal(p->ctx, p->upload.image, err);
     }
     put_end(p, status);
 }

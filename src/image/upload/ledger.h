@@ -8,6 +8,10 @@
 
 /* Returns a new array with {id, session} of the images that are receiving data. */
 json_t *ledger_sessions(struct meta_view *view);
+/* Whether the upload to the first image gives way before that to the other one. */
+bool ledger_is_behind(struct meta_view *view, const char *image_id, const char *other_id);
+/* Whether this host is stopping, so that no upload should wait any longer. session.c */
+bool ledger_host_stops(const struct image_ctx *ctx);
 
 /* --- precheck.c: checks before an upload begins, which change nothing ------------------------ */
 
@@ -67,6 +71,12 @@ void reservation_begin(struct reservation *r);
 bool reservation_need(struct reservation *r, uint64_t size);
 /* No callback comes afterwards. */
 void reservation_end(struct reservation *r);
+
+/* The quota has refused a session or a stream that needs @need bytes in all. Returns how many
+ * refusals in a row it should sit out, with a pause after each, because others give way. */
+enum { RESERVATION_PAUSE_MS = 250 };
+unsigned reservation_patience(struct image_ctx *ctx, const char *image_id, bool stage,
+                              uint64_t need);
 
 /* --- room ----------------------------------------------------------------------------------- */
 

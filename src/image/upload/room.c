@@ -44,7 +44,7 @@ static bool is_behind(const struct rank *a, const struct rank *b)
     if (a->failed != b->failed) {
         return a->failed;
     }
-    if (a->index != 0 && b->index != 0) {
+    if (a->index != 0 && b->index != 0 && a->index != b->index) {
         return a->index > b->index;
     }
     return a->began_us != b->began_us ? a->began_us > b->began_us : strcmp(a->image, b->image) > 0;
@@ -76,6 +76,12 @@ static struct rank rank_of(struct meta_view *view, const char *image_id)
     }
     pieces_release(&u);
     return rank;
+}
+
+bool ledger_is_behind(struct meta_view *view, const char *image_id, const char *other_id)
+{
+    struct rank own = rank_of(view, image_id), other = rank_of(view, other_id);
+    return own.image == NULL || (other.image != NULL && is_behind(&own, &other));
 }
 
 json_t *ledger_sessions(struct meta_view *view)

@@ -1,11 +1,13 @@
 /* The source of web-download and glance-download: a URL. A busy server is asked again. A download
- * that breaks off continues where it was, if the server can do that (sys/http_fetch.h). A list of
- * checksums is downloaded before the data, in the same way and under the same rules. */
+ * that breaks off continues where it was, if the server can do that (sys/http_fetch.h), and
+ * otherwise begins again (restart.c). A list of checksums is downloaded before the data, in the
+ * same way and under the same rules. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "image/import/job.h"
 #include "tessera/base/backoff.h"
+#include "tessera/base/log.h"
 
 enum { REDIRECTS_MAX = 5, DOCUMENT_MAX = CHECKSUMS_MAX };
 enum { BUSY_ATTEMPTS = 4, BUSY_FIRST_MS = 2000, BUSY_MAX_MS = 60000 };
@@ -86,21 +88,21 @@ static int request(struct import_job *job, struct err *err)
         import_job_delay(job, SHARE_MS, request);
         return 0;
     }
-    struct http_fetch_options o = {.loop = job->ctx->loop,
-                                   .pool = job->ctx->fetch_pool,
-                                   .url = d->url,
-                                   .ca_file = rules->ca_file,
-                                   .address_allowed = web ? import_guard_allows : NULL,
-                                   .address_arg = &d->guard,
-                                   .header = job->token,
-                                   .proxy = web ? import_rules_proxy(rules, url.host) : NULL,
-                                   .connect_timeout_ms = rules->connect_ms,
-                                   .stall_timeout_ms = rules->idle_ms,
-                                   .timeout_ms =
-                                       !web && d->buffered ? rules->idle_ms : rules->total_ms,
-                                   .on_data = on_data,
-                                   .on_done = on_done,
-                                   .arg = job};
+    struct http_fetch_options o = {
+        .loop = job->ctx->loop,
+        .pool = job->ctx->fetch_pool,
+        .url = d->url,
+        .ca_file = rules->ca_file,
+        .address_allowed = web ? import_guard_allows : NULL,
+        .address_arg = &d->guard,
+        .header = job->token,
+        .proxy = web ? import_rules_proxy(rules, url.host) : NULL,
+        .connect_timeout_ms = rules->connect_ms,
+        .stall_timeout_ms = rules->idle_ms,
+        .timeout_ms = !web && d->buffered ? rules->idle_ms : rules->total_ms - job->lost_ms,
+        .on_data = on_data,
+        .on_done = on_done,
+        .arg = job};
     rv = http_fetch_start(&o, &d->fetch);
     if (rv == 0) {
         job->refs++;
@@ -118,6 +120,7 @@ int import_download(struct import_job *job, const char *url, bool buffered, impo
     free(d->url);
     d->url = strdup(url);
     d->redirects = d->attempts = 0;
+    d->began_ms = loop_now_ms(job->ctx->loop);
     d->buffered = buffered;
     d->abandoned = false;
     d->on_reply = on_reply;
@@ -179,9 +182,14 @@ static int retry_or_fail(struct import_job *job, int status, const char *error,
                          err_set(err, TSR_EINVAL,
                                  "The address of %.100s is not allowed for web-download.", host));
     }
+    if (status != 0 && reply->size > 0 && import_restart_possible(job)) {
+        log_info("image", "import of image=%s task=%s begins again: %s", job->id, job->task, error);
+        return import_restart(job, err);
+    }
     if (status != 0) {
         job->owner_message = "The download from the server failed.";
-        int rv = err_set(err, TSR_EINVAL, "The download from %.80s failed: %.140s.", host, error);
+        int rv = err_set(err, TSR_EINVAL, "The download from %.80s failed%s: %.140s.", host,
+                         job->restarts > 0 ? " repeatedly" : "", error);
         return err_blame(err, setting_behind(status), rv);
     }
     int code = reply->status;

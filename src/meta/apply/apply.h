@@ -210,6 +210,7 @@ const struct command_row *command_find(const char *op);
     X("import.start", import_start, NEVER, NOTHING)                 \
     X("import.assign", import_assign, ALWAYS, NOTHING)              \
     X("import.claim", import_claim, ALWAYS, NOTHING)                \
+    X("import.restart", import_restart, ALWAYS, NOTHING)            \
     X("import.progress", import_progress, ALWAYS, NOTHING)          \
     X("import.finish", import_finish, NEVER, NOTHING)               \
     X("import.fail", import_fail, IF_MARKED, NOTHING)               \

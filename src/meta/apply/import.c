@@ -390,6 +390,25 @@ int apply_import_claim(struct apply *a, const json_t *cmd)
     return rv;
 }
 
+/* The runner drops its data, and goes on under the session "next", which has reserved nothing. */
+int apply_import_restart(struct apply *a, const json_t *cmd)
+{
+    const char *id = json_str(cmd, "next");
+    json_auto_t *old = NULL, *next = NULL;
+    int rv = field_text_ok(id, false, 128) ? apply_data_find(a, cmd, IMAGE_IMPORTING, &old)
+                                           : apply_refuse(a, TSR_EINVAL, "Invalid session.");
+    if (rv != 0 || (next = apply_copy(a, old)) == NULL) {
+        return rv;
+    }
+    json_t *session = json_obj(next, "session");
+    put_str(a, session, "id", id);
+    json_object_del(session, "reserved");
+    apply_image_touch(a, next, false);
+    rv = a->w.error != 0 ? a->w.error : apply_image_store(a, old, next);
+    apply_result(a, "image", json_incref(next));
+    return rv;
+}
+
 /* Changes only the task. The image stays as it was, for clients and for those who wait for
  * changes. */
 int apply_import_progress(struct apply *a, const json_t *cmd)

@@ -189,9 +189,9 @@ void event_tell(const struct event_change *c, const char *kind, const struct eve
 static bool is_upkeep(const char *op)
 {
     static const char *const ops[] = {
-        "image.place",     "image.replica", "image.reserve", "image.saving", "image.stage",
-        "image.unstage",   "import.start",  "import.assign", "import.claim", "task.expire",
-        "import.progress", "quota.check",   "image.stored"};
+        "image.place",     "image.replica", "image.reserve", "image.saving",  "image.stage",
+        "image.unstage",   "import.start",  "import.assign", "import.claim",  "task.expire",
+        "import.progress", "quota.check",   "image.stored",  "import.restart"};
     for (size_t i = 0; i < array_len(ops); i++) {
         if (strcmp(op, ops[i]) == 0) {
             return true;

@@ -161,7 +161,8 @@ static bool ended_without_length(const struct http_fetch *f, const struct http_c
 static bool rest_may_come(const struct http_fetch *f, const struct http_client_reply *reply)
 {
     int code = reply->status;
-    bool later = code == 200 || code == 206 || code == 408 || code == 429 || code >= 500;
+    bool later = code == 200 || code == 206 || code == 408 || code == 429 ||
+                 (code >= 500 && code < 600); /* a CDN may answer an expired URL with 618 */
     return f->body.got > 0 && !f->body.whole && f->wrong.code == 0 &&
            http_resume_possible(&f->body) && (is_broken(f->status) || (f->status == 0 && later));
 }

@@ -38,7 +38,7 @@ class Flaky(http.server.BaseHTTPRequestHandler):
         kind = self.path[1:]
         begin = int(self.headers.get("Range", "=0").split("=")[1].rstrip("-"))
         Flaky.asked[kind].append(begin)
-        again = begin > 0
+        again = begin > 0  # each new beginning breaks off as the first did
         other = again and kind in ("other", "replaced", "dated", "nameless")
         data = NEARLY if other else DATA + b"x" if again and kind == "longer" else DATA
         begin = 0 if kind in ("all", "other") else begin
@@ -71,6 +71,7 @@ def body(cluster, results):
             else:
                 results.check(f"a source that {what}: the image waits for data", shown["status"] == "queued" and why in task["message"],
                               f"{shown['status']} {task['message']}")
+        results.equal("one that cannot continue begins three more times", Flaky.asked["moved"].count(0), 4)
         results.equal("the import continues where it was", Flaky.asked["same"], [n * lib.MIB for n in (0, 2, 4, 6)])
 
 

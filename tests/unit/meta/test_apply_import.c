@@ -311,6 +311,35 @@ static void a_task_tells_how_far_its_import_is_until_it_ends(void **state)
     store_close(&s);
 }
 
+static int restart(struct store *s, const char *session, const char *next)
+{
+    return run(s, "{'op':'import.restart','id':'%s','session':'%s','next':'%s'}", uuid(1), session,
+               next);
+}
+
+static void a_restart_ends_the_session_and_its_reservation(void **state)
+{
+    (void)state;
+    struct store s;
+    open_store(&s);
+    check_code(restart(&s, "im", "b"), TSR_ECONFLICT); /* it has not begun */
+    check_ok(start(&s, uuid(1), "web-download", uuid(50)));
+    check_ok(run(&s, "{'op':'image.reserve','id':'%s','session':'im','bytes':9}", uuid(1)));
+    check_code(restart(&s, "im", ""), TSR_EINVAL);
+    check_ok(restart(&s, "im", "b"));
+    check_code(restart(&s, "im", "c"), TSR_ECONFLICT);
+    check_code(tell(&s, "im", 1, 9), TSR_ECONFLICT);
+    check_ok(tell(&s, "b", 1, 9));
+    check_task(&s, uuid(50), "processing", "");
+    json_auto_t *record = NULL;
+    struct meta_view *v = view(&s);
+    check_ok(meta_image_get(v, uuid(1), &record));
+    meta_view_close(v);
+    check_int(json_int(json_obj(record, "session"), "reserved", 0), 0);
+    check_int(json_int(json_obj(record, "session"), "epoch", 0), 1); /* it is no crash */
+    store_close(&s);
+}
+
 static void deleting_the_image_ends_its_task(void **state)
 {
     (void)state;
@@ -379,6 +408,7 @@ TEST_MAIN(cmocka_unit_test(staged_data_waits_without_hashes),
           cmocka_unit_test(a_task_keeps_what_the_owner_may_know_of_its_failure),
           cmocka_unit_test(another_host_takes_over_and_the_first_is_fenced),
           cmocka_unit_test(a_task_tells_how_far_its_import_is_until_it_ends),
+          cmocka_unit_test(a_restart_ends_the_session_and_its_reservation),
           cmocka_unit_test(deleting_the_image_ends_its_task),
           cmocka_unit_test(tasks_are_forgotten_two_days_after_their_end),
           cmocka_unit_test(damaged_commands_are_refused))

@@ -12,7 +12,6 @@
 #include "tessera/sys/clock.h"
 
 enum { LOOK_MS = 500, SILENT_MS = 4 * ABANDONED_RENEW_MS };
-enum { OLD_SILENT_MS = 250 * 1000 }; /* hosts of 2.0.0 record a renewal only every 225 seconds */
 
 static int call_image(struct connection *conn, const char *method, const json_t *upload,
                       json_t **out)
@@ -27,12 +26,10 @@ static bool takes_pieces(const json_t *upload)
     return strcmp(json_str_or(upload, "state", ""), "uploading") == 0;
 }
 
-/* Hosts of 2.0.0 do not say `attended`. There, only a stream's image is `saving` before the seal.
- */
 static bool is_suspect(struct connection *conn, const json_t *upload, const char *name)
 {
     json_auto_t *image = NULL;
-    return takes_pieces(upload) && json_bool(upload, "attended", true) &&
+    return takes_pieces(upload) && json_bool(upload, "attended", false) &&
            call_image(conn, "GET", upload, &image) == 200 && image_status_in(image, IMAGE_SAVING) &&
            strcmp(json_str_or(image, "name", ""), name) == 0;
 }
@@ -56,8 +53,7 @@ static bool cancel(struct connection *conn, const json_t *upload)
     if (connection_try(conn, "DELETE", path, NULL, NULL) != 204) {
         return false;
     }
-    bool is_deleted =
-        json_bool(upload, "attended", false) && call_image(conn, "DELETE", upload, NULL) == 204;
+    bool is_deleted = call_image(conn, "DELETE", upload, NULL) == 204;
     observer_tell(NOTICE_REMARK, "nobody continues the upload of image %s, so %s",
                   json_str_or(upload, "image", ""),
                   is_deleted ? "that image is deleted" : "it is canceled");
@@ -88,8 +84,7 @@ static bool watch(struct connection *conn, const json_t *fields, json_t *suspect
         for (size_t i = json_array_size(suspects); i-- > 0;) {
             const json_t *upload = json_array_get(suspects, i);
             bool is_silent = is_unchanged(upload, uploads);
-            uint64_t limit_ms = json_bool(upload, "attended", false) ? SILENT_MS : OLD_SILENT_MS;
-            if (!is_silent || silent_ms >= limit_ms) {
+            if (!is_silent || silent_ms >= SILENT_MS) {
                 canceled = (is_silent && cancel(conn, upload)) || canceled;
                 (void)json_array_remove(suspects, i);
             }

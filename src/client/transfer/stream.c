@@ -99,11 +99,9 @@ static void carry_done(struct work *work)
     t->busy--;
     if (t->closes) {
         close_if_idle(t);
-    } else if (c->announces && (status == 200 || status == 204)) {
+    } else if (c->announces && status == 200) {
         submit(c, false);
-        if (status == 200) {
-            sender_admitted(t->sender, c->call.line);
-        }
+        sender_admitted(t->sender, c->call.line);
     } else {
         json_auto_t *answer = c->answer; /* the sender may start the next call of this line */
         c->answer = NULL;

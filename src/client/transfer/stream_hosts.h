@@ -20,8 +20,7 @@ int stream_hosts_begin(struct stream_hosts *h, json_t **answer_out);
 /* Repeats @call until a host answers it, or until stream_hosts_stop. A renewal is tried only once
  * at each host. */
 int stream_hosts_call(struct stream_hosts *h, const struct sender_call *call, json_t **answer_out);
-/* The same for the announcement of the piece in @call. 200: it is admitted. 204: the host runs
- * 2.0.0, which admits a piece only when it comes. */
+/* The same for the announcement of the piece in @call. 200: it is admitted. */
 int stream_hosts_announce(struct stream_hosts *h, const struct sender_call *call,
                           json_t **answer_out);
 

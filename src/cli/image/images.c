@@ -211,6 +211,10 @@ void cli_discard_image(struct cli *cli, const char *id)
     (void)snprintf(path, sizeof(path), "/v2/images/%.64s", id);
     int status = connection_try(&cli->conn, "DELETE", path, NULL, NULL);
     if (status != 204 && status != 404) {
-        (void)fprintf(stderr, "tessera: image %s stays without data: delete it\n", id);
+        (void)fprintf(
+            stderr,
+            "tessera: image %s may still exist, with or without its data, because no host has "
+            "confirmed its deletion. Check that with `tessera image show %s`\n",
+            id, id);
     }
 }

@@ -7,7 +7,7 @@
 
 #include "cli/image/source.h"
 
-#define SEND_INTERRUPTED "tessera: interrupted, and the new image is deleted\n"
+#define SEND_INTERRUPTED "tessera: interrupted, so the new image is being deleted\n"
 #define SEND_GOES_ON "tessera: interrupted. Run the same command again within a day to continue\n"
 
 /* @body creates the image, and @fields are the part of it that the user has asked for. If they have

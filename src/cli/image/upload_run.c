@@ -2,6 +2,8 @@
 
 #include "cli/image/fields.h"
 #include "cli/image/unfinished.h"
+#include "cli/outcome.h"
+#include "client/transfer/abandoned.h"
 #include "client/transfer/refusal.h"
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
@@ -72,4 +74,19 @@ bool upload_run_forbids(struct cli *cli, json_t *body)
 {
     json_auto_t *answer = NULL, *none = tsr_need(json_array());
     return ask(cli, body, none, &answer) == 403;
+}
+
+/* The image of a killed run may be the one that the quota has no room for. */
+int upload_run_create(struct cli *cli, const json_t *body, char *id, size_t id_size)
+{
+    static const struct outcome_subject subject = {.label = "the request", .done = "executed"};
+    json_auto_t *image = NULL;
+    int status = connection_try(&cli->conn, "POST", "/v2/images", body, &image);
+    if (status == 413 && abandoned_cancel(&cli->conn, body, NULL)) {
+        json_decref(image);
+        image = NULL;
+        status = connection_try(&cli->conn, "POST", "/v2/images", body, &image);
+    }
+    (void)str_copy(id, id_size, json_str_or(image, "id", ""));
+    return outcome_of_reply(cli, &subject, status, image, NULL);
 }

@@ -27,5 +27,7 @@ int upload_run_check(struct cli *cli, const struct upload_run *run, json_t *body
 int upload_run_check_export(struct cli *cli, json_t *body, json_t *missing, size_t disks);
 /* Whether the service says that the caller has no right to such an image. It prints nothing. */
 bool upload_run_forbids(struct cli *cli, json_t *body);
+/* Makes an image of @body, which has no data yet. */
+int upload_run_create(struct cli *cli, const json_t *body, char *id, size_t id_size);
 
 #endif

@@ -28,7 +28,7 @@ def makes_images(cluster, results, tessera):
         before = images(cluster)
         code, err = tessera.ended(number, lib.MIB, *words)
         results.check(f"{words[1]} that {number.name} ends leaves no image, and says so", ends(code, number) and
-                      "interrupted, and the new image is deleted" in err and images(cluster) == before, f"{code} {err} {images(cluster)}")
+                      "interrupted, so the new image is being deleted" in err and images(cluster) == before, f"{code} {err} {images(cluster)}")
 
 
 def keeps_its_id(cluster, results, tessera):

@@ -321,7 +321,7 @@ def interrupted(results, path):
         process.send_signal(signal.SIGINT)
         code, _, err = ended(process, 20)
         results.check("Ctrl+C while the upload begins: the new image is deleted", code == 1 and service.deleted.is_set() and
-                      "interrupted, and the new image is deleted" in err, f"{code} {err}")
+                      "interrupted, so the new image is being deleted" in err, f"{code} {err}")
     with served(slow=2) as service:
         process = command(login(service), path)
         lib.wait_for(lambda: service.data, 30)

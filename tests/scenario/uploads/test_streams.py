@@ -1,19 +1,22 @@
 """A pipe, and a disk that is unpacked on its way, travel as a stream of acknowledged pieces."""
+import concurrent.futures
 import contextlib
 import hashlib
 import http.client
 import json
 import lzma
 import pathlib
+import queue
 import random
 import re
 import signal
 import subprocess
 import sys
+import zlib
 
 import lib
 from lib import MIB, machines, privileges, releases, small_disks
-from lib.compressible import first_host, login_of, metric, token_of
+from lib.compressible import first_host, login_of, metric, new_cache, request, token_of
 from lib.upload_command import TESSERA
 
 PIECE = 16 * MIB
@@ -21,6 +24,7 @@ SETTINGS = {"chunk_bytes": "4MiB"}
 NOISE = random.Random(1).randbytes(MIB)
 THIN = b"\1" * 4096 + NOISE + bytes(40 * MIB) + NOISE + b"an odd end"  # three pieces
 FIRST = PIECE + 2 * MIB  # the first piece leaves, and the second does not
+POOL = concurrent.futures.ThreadPoolExecutor(4)
 
 
 class Piped:
@@ -42,9 +46,12 @@ class Piped:
         return self.process.returncode, out.decode().strip(), said.decode()
 
 
+def owner_of(host):
+    return host.call("GET", "/identity/v3/projects?name=admin").json()["projects"][0]["id"]
+
+
 def uploads(host):
-    owner = host.call("GET", "/identity/v3/projects?name=admin").json()["projects"][0]["id"]
-    return host.call("GET", f"/v1/uploads?owner={owner}").json()["uploads"]
+    return host.call("GET", f"/v1/uploads?owner={owner_of(host)}").json()["uploads"]
 
 
 def images(host):
@@ -128,11 +135,6 @@ def failures(site, results):
     outcome = command.end(THIN[FIRST:])
     results.check("the command notices that its image is deleted", outcome[0] == 3 and "deleted" in outcome[2], outcome)
 
-    command = paused(host, "--name", "disk", "--wait", "0")
-    host.kill()
-    outcome = command.end(THIN[FIRST:])
-    results.check("without a host it ends as --wait says", outcome[0] == 4 and "no host accepts" in outcome[2], outcome)
-
 
 def pauses(site, results):
     """A stream lives for no longer than stage_life_ms without a renewal."""
@@ -213,6 +215,79 @@ def quota(site, results):
         results.equal("and the killed run's image is gone", images(host), {outcome[1]: "active"})
 
 
+class Put:
+    """A PUT without a length, as Nova sends it, with the methods of Piped."""
+
+    def __init__(self, host, at):
+        fields = {"disk_format": "raw", "container_format": "bare", "owner": owner_of(host)}
+        self.image, self.blocks = host.call("POST", "/v2/images", fields).json()["id"], queue.Queue()
+        self.reply = POOL.submit(request, host, at, "PUT", f"/v2/images/{self.image}/file", iter(self.blocks.get, None),
+                                 {"Content-Type": "application/octet-stream"})
+
+    def write(self, data):
+        self.blocks.put(data)
+
+    def end(self, data):
+        self.blocks.put(data)
+        self.blocks.put(None)
+        status = self.reply.result(200).status
+        return 0 if status == 204 else 3, self.image, f"HTTP {status}"
+
+
+class Packed(Piped):
+    """The command unpacks what the test writes."""
+
+    def __init__(self, environment, *words):
+        super().__init__(environment, *words, "--unpack")
+        self.packer = zlib.compressobj(1, wbits=31)
+
+    def write(self, data):
+        return super().write(self.packer.compress(data) + self.packer.flush(zlib.Z_SYNC_FLUSH))
+
+    def end(self, data=b""):
+        return super().end(self.packer.compress(data) + self.packer.flush())
+
+
+def rivals(site, results):
+    """Two uploads of unknown size reach the quota, the earlier one first. It waits until the later one gives way."""
+    def begun(route, name):
+        before = used()
+        upload = routes[route](name)
+        upload.write(THIN[:FIRST])
+        lib.wait_for(lambda: used() >= before + PIECE // MIB, 60)
+        return upload
+
+    def used():
+        return json.load(request(host, host, "GET", "/v2/info/usage", None, {}))["usage"]["image_size_total"]["usage"]
+
+    host = first_host(site, **SETTINGS)
+    cache = new_cache(site, host, lib.BIN) if lib.LONG else None
+    routes = {"pipe": lambda name: Piped(login_of(host), "--name", name), "put": lambda _: Put(host, host),
+              "archive": lambda name: Packed(login_of(host), "--name", name), "cache": lambda _: Put(host, cache)}
+    host.call("PUT", "/v1/quotas/default", {"limits": {"image_size_total": len(THIN) // MIB + 2}})
+    others = [("archive", "archive"), ("cache", "cache"), ("pipe", "put"), ("put", "pipe")]
+    for first, second in [("pipe", "pipe")] + others * lib.LONG:
+        earlier, later = begun(first, "web"), begun(second, "db")
+        ending = POOL.submit(earlier.end, THIN[FIRST:])
+        concurrent.futures.wait([ending], 2)  # meanwhile it reaches the quota
+        outcome = later.end(THIN[FIRST:])
+        results.check(f"a later {second} gives way", outcome[0] == 3 and "413" in outcome[2], outcome)
+        check_stored(results, f"and the earlier {first} gets the quota", host, ending.result(200))
+        for image in images(host):
+            host.call("DELETE", f"/v2/images/{image}")
+
+
+def unknown_end(site, results):
+    """The command cannot know what a host that it no longer reaches has made of the data."""
+    host = first_host(site, **SETTINGS)
+    command = paused(host, "--name", "disk", "--wait", "0")
+    image = next(iter(images(host)))
+    host.kill()
+    code, _, said = command.end(THIN[FIRST:])
+    results.check("without a host it ends as --wait says", code == 4 and "no host accepts" in said, said)
+    results.check("and says only what it knows", f"{image} may still exist, with or without its data" in said, said)
+
+
 def ruled_login(site, results):
     """Its rules are about the path of the PUT."""
     host = first_host(site, **SETTINGS)
@@ -254,8 +329,11 @@ def full_disk(cluster, results):
 
 
 if __name__ == "__main__":
-    STORIES = (bytes_on_the_link, failures, pauses, slow_start, host_dies, quota, ruled_login, previous_release)
+    SHORT = (failures, host_dies, rivals, unknown_end)
+    STORIES = (*SHORT, bytes_on_the_link, pauses, slow_start, quota, ruled_login, previous_release)
     if sys.argv[1:]:
         raise SystemExit(machines.run("streams", *(story for story in STORIES if story.__name__ in sys.argv[1:])))
+    if not lib.LONG:
+        raise SystemExit(machines.run("streams", *SHORT))
     raise SystemExit(machines.run("streams", *STORIES)
                      | lib.run_test("streams on a full disk", full_disk, hosts=1))

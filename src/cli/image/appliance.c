@@ -93,23 +93,13 @@ static int add_image(struct appliance *a, struct upload_options o, const json_t 
 
 /* The hosts download a URL once for each disk, and the file may be replaced in between. So each
  * further disk must come from a file with the digest that they have recorded for the first one. */
-static int pin_archive(const json_t *first, struct upload_options *o)
+static void pin_archive(const json_t *first, struct upload_options *o)
 {
     const char *text = json_str_or(first, IMPORT_RECORD, "{}");
     json_auto_t *record = json_parse(text, strlen(text));
-    const char *sha256 = json_str(record, "sha256");
-    if (sha256 != NULL) {
-        *o->sum = (struct vendor_sum){.algo = "sha256"};
-        (void)str_copy(o->sum->hex, sizeof(o->sum->hex), sha256);
-        o->first_image = json_str(first, "id");
-    } else if (o->sum->algo == NULL) {
-        (void)fputs("tessera: a host before 2.1 has imported the first disk, and has not recorded "
-                    "from which build. Give the archive's --sha256, so that all disks come from "
-                    "one build\n",
-                    stderr);
-        return CLI_REFUSED;
-    }
-    return CLI_OK;
+    *o->sum = (struct vendor_sum){.algo = "sha256"};
+    (void)str_copy(o->sum->hex, sizeof(o->sum->hex), json_str_or(record, "sha256", ""));
+    o->first_image = json_str(first, "id");
 }
 
 static int add_other_disk(struct appliance *a, const json_t *fields)
@@ -121,8 +111,8 @@ static int add_other_disk(struct appliance *a, const json_t *fields)
     struct upload_options o = *a->o;
     struct vendor_sum sum = *o.sum;
     o.sum = &sum;
-    if (from_url_is_web(o.source) && pin_archive(json_array_get(a->images, 0), &o) != CLI_OK) {
-        return CLI_REFUSED;
+    if (from_url_is_web(o.source)) {
+        pin_archive(json_array_get(a->images, 0), &o);
     }
     o.disk = number;
     o.name = name;

@@ -10,12 +10,14 @@
 #include "cli/image/convert.h"
 #include "cli/image/datastore.h"
 #include "cli/image/fields.h"
+#include "cli/image/further_disks.h"
 #include "cli/image/local_export.h"
 #include "cli/image/new_images.h"
 #include "cli/image/nova_values.h"
 #include "cli/image/send.h"
 #include "cli/image/upload_run.h"
 #include "cli/image/version_notes.h"
+#include "cli/image/versions.h"
 #include "cli/image/wrong_format.h"
 #include "cli/terminal/confirm.h"
 #include "client/transfer/pieces.h"
@@ -23,6 +25,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/scoped.h"
 #include "tessera/base/str.h"
+#include "tessera/client/interrupt.h"
 #include "tessera/client/user_file.h"
 
 /* Only its last sector shows that a stream is a fixed VHD, and by then the image exists. */
@@ -266,6 +269,19 @@ static bool may_convert(const struct upload_options *o, const json_t *fields)
     return why == NULL;
 }
 
+static int publish(struct cli *cli, const struct upload_options *o, const json_t *fields,
+                   json_t *images)
+{
+    json_auto_t *listed = NULL;
+    interrupt_catch(); /* the user must learn the id of the hidden image */
+    (void)versions_read_listed(cli, json_array_get(images, 0), &listed);
+    int rv = replace_publish(cli, o, fields, images);
+    if (rv == CLI_OK) {
+        further_disks_warn_of_old_build(cli, listed, json_array_get(images, 0));
+    }
+    return rv;
+}
+
 int cmd_image_upload(struct cli *cli)
 {
     struct vendor_sum sum = {0};
@@ -297,13 +313,13 @@ int cmd_image_upload(struct cli *cli)
     o.unpack = o.unpack || wants_unpacking(cli, &o);
     o.rewrites = o.convert == NULL && !is_signed(fields) &&
                  (o.format == NULL || strcmp(o.format, "vmdk") == 0);
-    connection_keep_open(&cli->conn);
     appliance_step *step = from_url_is_web(o.source) ? from_url_import : upload_file;
     int rv = appliance_upload(cli, &o, fields, step, images);
     if (rv == CLI_OK && o.replaces) {
-        rv = replace_publish(cli, &o, fields, images);
+        rv = publish(cli, &o, fields, images);
     } else if (rv == CLI_OK) {
         version_notes_second_match(cli, json_array_get(images, 0));
+        further_disks_warn_of_namesakes(cli, images);
     }
     if (rv == CLI_OK) {
         new_images_print(cli, images);

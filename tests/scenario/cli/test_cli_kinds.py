@@ -18,6 +18,7 @@ NOBODY = ("setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups")
 
 
 ODD_NAME = os.fsdecode(b"B\xfcro.qcow2")  # as Windows and old systems write it
+RAW = ("--disk-format", "raw")
 CUT = ("qcow2", "vmdk", "vpc", "vhdx", "vdi")
 
 
@@ -74,12 +75,13 @@ KINDS = (
     ("boot.raw", (), 0, (), "raw"),
     ("disk.hds", (), 0, ("may not boot", "--convert"), "ploop"),
     ("cd.qcow2", (), 0, (), "iso"),
-    ("disk.qcow2.gz", (), 0, ("packed with gzip", "no guest can boot it", "unpack the file"), "raw"),
-    ("disk.zip", (), 0, ("a zip archive", "upload the disk that is in the archive"), "raw"),
-    ("notes.txt", (), 0, ("notes.txt", "it is a text"), "raw"),
+    ("disk.qcow2.gz", (), 3, ("is no disk, but packed with gzip", "--unpack", "--disk-format"), None),
+    ("disk.qcow2.gz", RAW, 0, ("packed with gzip", "no guest can boot it", "unpack the file"), "raw"),
+    ("disk.zip", RAW, 0, ("a zip archive", "upload the disk that is in the archive"), "raw"),
+    ("notes.txt", RAW, 0, ("notes.txt", "it is a text"), "raw"),
     ("full.raw", (), 0, ("full.raw", "nothing in it shows that it is a disk"), "raw"),
-    ("empty.raw", (), 0, ("empty.raw is empty",), "raw"),
-    ("/dev/null", (), 0, ("/dev/null was empty",), "raw"),
+    ("empty.raw", RAW, 0, ("empty.raw is empty",), "raw"),
+    ("/dev/null", RAW, 0, ("/dev/null was empty",), "raw"),
     ("disk.qcow2", ("--disk-format", "raw"), 0, ("it is qcow2", "set-format", " qcow2"), "raw"),
     *((f"whole.{kind}", (), 0, (), kind) for kind in CUT if kind != "vpc"),
     ("whole.vpc", (), 0, ("may not boot", "--convert"), "vhd"),
@@ -169,7 +171,7 @@ def twice_at_once(results, client, folder, environment):
 
 def piped(results, client, folder, environment):
     """The format is found in the first bytes of a pipe, however small its pieces are, and no byte gets lost."""
-    for name, disk_format in (("disk.qcow2", "qcow2"), ("cd.qcow2", "iso"), ("boot.raw", "raw"), ("notes.txt", "raw")):
+    for name, disk_format in (("disk.qcow2", "qcow2"), ("cd.qcow2", "iso"), ("boot.raw", "raw")):
         with open(os.path.join(folder, name), "rb") as f:
             data = f.read()
         with subprocess.Popen([TESSERA, "image", "upload", "-", "--name", "piped"], env=environment, stdin=subprocess.PIPE,

@@ -24,7 +24,7 @@ def order(shell, options):
 def lists(results, admin, ann):
     for size, name in ((3000, "debian-9"), (1000, "Debian-12"), (2000, "debian-10")):
         ann(f"head -c {size} /dev/urandom > f; tessera image upload f --name {name}")
-    admin("head -c 10 /dev/urandom > f; tessera image upload f --name alpine --public")
+    admin("head -c 10 /dev/zero > f; tessera image upload f --name alpine --public")
     ann("tessera image set debian-10 --hidden")
     for options, names in (("", ["alpine", "Debian-12", "debian-9"]), ("--limit 2", ["alpine", "Debian-12"]),
                            ("--all --limit 2", ["alpine", "debian-10"]), ("--search 9 --limit 1", ["debian-9"]),

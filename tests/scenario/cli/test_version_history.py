@@ -409,7 +409,7 @@ def second_matches(site, results):
 def flawed_data(site, results):
     good = site.publish("whole")
     site.root("echo '<!DOCTYPE html><html><body>404 Not Found</body></html>' > page")
-    site.web.refused("tessera image upload page --name whole --replace", 3, "replaces nothing")
+    site.web.refused("tessera image upload page --disk-format raw --name whole --replace", 3, "replaces nothing")
     table = struct.pack("<446xB3sB3sII48x2s", 0x80, b"\0\2\0", 0x83, b"\xfe\xff\xff", 1, 2047, b"\x55\xaa")
     half = site.add("half", table + os.urandom(lib.MIB // 2))
     site.web.refused(f"tessera image set {half} --name whole --replace", 3, "replaces nothing")

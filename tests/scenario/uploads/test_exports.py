@@ -247,12 +247,13 @@ def proxy_timeouts(results, cluster, admin):
 
 
 def offer(results, user):
-    cases = [(b"\n", (), 2), (b"n\n", (), 1), (b"\n", ("--quiet",), 1), (b"\n", ("--json",), 1), (b"\n", ("--disk-format", "raw"), 1)]
-    for number, (typed, more, count) in enumerate(cases + [(b"", (), 1)] * lib.LONG):
+    cases = [(b"\n", (), 2), (b"n\n", (), 0), (b"\n", ("--quiet",), 0), (b"\n", ("--json",), 0), (b"\n", ("--disk-format", "raw"), 1)]
+    for number, (typed, more, count) in enumerate(cases + [(b"", (), 0)] * lib.LONG):
         keyboard, terminal = pty.openpty()
         os.write(keyboard, typed)
-        subprocess.run([TESSERA, "image", "upload", user.home / "small.ova", "--name", f"asked{number}", *more], env=user.environment,
-                       stdin=terminal, stdout=terminal, stderr=subprocess.DEVNULL, timeout=120, check=True)
+        done = subprocess.run([TESSERA, "image", "upload", user.home / "small.ova", "--name", f"asked{number}", *more], env=user.environment,
+                              stdin=terminal, stdout=terminal, stderr=subprocess.DEVNULL, timeout=120, check=False)
+        results.equal("an OVA that is neither unpacked nor declared is refused", done.returncode, 0 if count else 3)
         os.close(keyboard)
         os.close(terminal)
         results.equal(f"the images of an OVA at a terminal, with {typed} {more}", len(user.active(f"asked{number}")), count)

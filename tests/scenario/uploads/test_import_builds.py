@@ -5,7 +5,7 @@ import json
 import random
 
 import lib
-from lib import machines, releases
+from lib import machines
 from lib.builds import Build, Vendor
 
 RECORD = "os_glance_import_archive"
@@ -31,9 +31,9 @@ OTHERS = {
 }
 
 
-def started(site, programs=lib.BIN):
+def started(site):
     vendor = Vendor()
-    host, = site.cluster(1, programs, **vendor.settings)
+    host, = site.cluster(1, **vendor.settings)
     return host, vendor
 
 
@@ -101,15 +101,25 @@ def failed_import(site, results):
     results.equal("an import without a disk removes it", (plain["status"], RECORD in plain), ("active", False))
 
 
-def previous_release(site, results):
-    host, vendor = started(site, releases.release())
-    old, new = Build(1), Build(2)
-    url = vendor.publish("latest.ova", old.ova, new.ova)
-    code, said = host.command("image", "upload", url, "--unpack")
-    results.check("a host that records no archive is refused", code == 3 and "--sha256" in said, said)
-    results.equal("and no image is left", images(host), {})
-    host.must("image", "upload", url, "--unpack", "--name", "vm", "--sha256", new.sha256)
-    results.equal("the advice works", disks(host, "vm"), new.sums)
+def further_disks(site, results):
+    """The command chooses the names of these images, so it says what else has them."""
+    host, vendor = started(site)
+    path = host.dir / "vm.ova"
+    for name, source in ("remote", lambda ova: vendor.publish("vm.ova", ova)), ("local", lambda ova: str(path)):
+        def upload(seed, *options, name=name, source=source):
+            path.write_bytes(Build(seed).ova)
+            return host.must("image", "upload", source(Build(seed).ova), "--name", name, *options)
+
+        taken = host.create(f"{name}-disk3")
+        said = upload(1, "--unpack")
+        results.check(f"a {name} OVA's disk is checked for a second match", f"image {taken} is listed as" in said, said)
+        results.equal("and the others get no warning", said.count("is listed as"), 1)
+        host.must("image", "delete", taken, "--yes")
+        old = [images(host)[f"{name}-disk{number}"]["id"] for number in (2, 3)]
+        said = upload(2, "--disk", "1", "--replace")
+        results.check("a replacement names the old build's disks", all(f"({i}) stays listed" in said for i in old), said)
+        said = upload(2, "--disk", "1", "--replace")
+        results.check("unless it has replaced nothing", "stays listed" not in said, said)
 
 
 def texts(site, results):
@@ -134,4 +144,4 @@ def texts(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("import_builds", replaced_archive, failed_import, previous_release, texts))
+    raise SystemExit(machines.run("import_builds", replaced_archive, failed_import, further_disks, texts))

@@ -94,7 +94,7 @@ def urls(site, results):
     for kind in KINDS:
         what, url = f"{kind.name} at a URL", f"http://127.0.0.1:{port}/{kind.file}"
         vendor = ("--sha256", hashlib.sha256(kind.data).hexdigest())
-        if not kind.is_no_disk:
+        if not kind.is_no_disk or kind.name == "pdf":  # which is neither a server's message nor packed
             user.stores(what, kind.data, url)
             continue
         user.refuses(what, ["--unpack" if kind.unpacks_to else ""], url, code=1)

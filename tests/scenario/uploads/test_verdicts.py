@@ -57,6 +57,11 @@ def check_routes(results, routes, samples):
     for name, (data, disk_format, wanted) in samples.items():
         got = {route.__name__: route(data, disk_format)
                for route in (routes.file, routes.pipe, routes.put, routes.pieces, routes.url, routes.location, routes.staged)}
+        if wanted[0] and wanted[2]:
+            image, said = got["pipe"]
+            results.check(f"{name} is refused from a pipe", image is None and "is missing" in said, said)
+        if wanted[2]:  # with which the command leaves the verdict on a pipe to the host
+            got["pipe"] = routes.pipe(data, disk_format, "--sha256", hashlib.sha256(data).hexdigest())
         for route in ("url", "location") if wanted[1] == "a text" else ():
             image, said = got.pop(route)
             results.check(f"{name} is no image at a {route}", image is None and "has sent a text" in said, said)

@@ -1,22 +1,29 @@
 """A seeded walk publishes, rolls back, shares, closes, deletes, undeletes, imports and cleans up, while hosts die.
 
-After each step the name finds its one expected image, no project reads a version that it should not, and a second site
-follows. The first walk makes only plain calls, as stock clients and the page do. The others also use the command.
-SEED=n repeats a run."""
+After each step, also a refused one, the product must agree with the model in lib/version_rules.py: on what is listed,
+on marks and their order, and on who can download what. A second site must follow. The steps use the command and the
+calls of stock clients, and any earlier step may be repeated at any time.
+
+The short form always takes the same steps. LONG=1 draws new ones, and SEED=n repeats those."""
 import contextlib
-import dataclasses
+import copy
 import os
 import pathlib
 import random
+import threading
+import urllib.parse
 
 import lib
 from lib import remedy, tenants
 from lib.mirrors import Mirror, Site
+from lib.version_rules import VISIBILITIES, Name, Refused, Undecided
 
 TEAMS = ("red", "blue")
-VISIBILITIES = ("private", "shared", "public")
-WALKS, STEPS = (10, 80) if lib.LONG else (2, 40)
-STEPS_PER_DEATH = 14
+WALKS, STEPS = (30, 80) if lib.LONG else (4, 50)
+STEPS_PER_DEATH, STEPS_PER_MIRROR = 45, 10
+VERSIONS_MAX, CONTENTS = 7, 6
+STATE, PUBLISHED = "os_glance_version_state", "os_glance_version_published"
+PATCH = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
 
 
 class Wrong(Exception):
@@ -28,319 +35,335 @@ def expect(what, got, expected):
         raise Wrong(f"{what}: {got}, and not {expected}")
 
 
-def narrower(one, other):
-    return min(one, other, key=VISIBILITIES.index)
+def in_order(times):
+    return sorted(filter(times.get, times), key=times.get)
 
 
-# ---- the rules of docs/versions.md ----
-
-@dataclasses.dataclass(eq=False)
-class Version:
-    id: str
-    visibility: str
-    members: set = dataclasses.field(default_factory=set)
-    data: object = dataclasses.field(default_factory=object)  # an import has that of its original
-    published: bool = False
-    deleted: bool = False
-
-    def audience(self):
-        return set(self.members) if self.visibility == "shared" else set()
-
-    def readers(self):
-        return set(TEAMS) if self.visibility == "public" else self.audience()
-
-    def narrow_to(self, listed):
-        self.visibility = narrower(self.visibility, listed.visibility)
-        self.members &= listed.audience()
-
-
-class Name:
-    """`good` has the earlier versions in their order, and then the listed one."""
-
-    def __init__(self):
-        self.versions, self.good, self.restored = [], [], False
-
-    def listed(self):
-        return self.good[-1]
-
-    def hidden(self):
-        return [v for v in self.versions if v is not self.listed() and not v.deleted]
-
-    def earlier(self):
-        return [v for v in self.good[:-1] if not v.deleted]
-
-    def forget(self, version):
-        self.versions.remove(version)
-        self.good = [v for v in self.good if v is not version]
-
-    def refuses(self, winner):
-        """Whether a switch that gives no visibility would take the name from a project, or open it unasked."""
-        listed = self.listed()
-        if narrower(winner.visibility, listed.visibility) != listed.visibility:
-            return bool(listed.readers())
-        return not winner.published and winner.visibility == "public" and listed.visibility != "public"
-
-    def switch(self, winner):
-        if self.good:
-            if winner.published:
-                winner.narrow_to(self.listed())
-            winner.members = self.listed().audience() if winner.visibility == "shared" else set()
-        self.list(winner)
-
-    def list(self, winner):
-        self.restored = winner in self.good
-        if self.restored:
-            place = self.good.index(winner)
-            self.good, passed = self.good[:place], self.good[place + 1:]
-            for version in passed:
-                if version.deleted:  # it takes no mark, so an undeletion would bring a stale one back
-                    self.forget(version)
-        if winner not in self.versions:
-            self.versions.append(winner)
-        winner.published = True
-        self.good.append(winner)
+def content(number):
+    return bytes(lib.Noise(number, 4096))
 
 
 # ---- the two sites ----
 
 class Sites:
-    """East has three hosts, of which at most one is dead. Requests go to `host`, which is alive."""
+    """East has three hosts, of which at most one is dead. Requests go to `host`, which stays alive."""
 
     def __init__(self, east, west):
-        self.east, self.west, self.host, self.dead = east, west, "host1", None
+        self.east, self.west, self.host, self.dead, self.death = east, west, "host1", None, None
         self.mirror = Mirror(east, west, east.host("host1")["api_url"])
-        self.tokens = {}
-        for cluster in (west, east):
-            with Site(cluster) as site:
-                self.tokens[cluster] = {team: tenants.token_in_new_project(site.call, team) for team in TEAMS}
+        self.clients = {cluster: Site(cluster) for cluster in (east, west)}
+        self.tokens = {cluster: {team: tenants.token_in_new_project(client.call, team) for team in TEAMS}
+                       for cluster, client in self.clients.items()}
         projects = self.call("GET", "/identity/v3/projects").json()["projects"]
         self.projects = {project["name"]: project["id"] for project in projects}
-        self.call("PUT", "/v1/settings/delete_delay", {"value": "1d"})
+        self.must("PUT", "/v1/settings/delete_delay", {"value": "1d"})
 
-    def kill_another(self, chance):
-        """The next step begins at once, and so often meets an election."""
+    def plan_death(self, chance):
+        """The host dies within the next change, or right after it. Half of the time it is the leader."""
         if self.dead:
             self.east.start(self.dead)
         self.east.settle()
-        self.dead, self.host = chance.sample(self.east.names(), 2)
+        leader = self.east.leader()
+        others = [name for name in self.east.names() if name != leader]
+        self.dead, self.host = chance.choice([(leader, others[0]), others])
+        self.clients[self.east].close()
+        self.clients[self.east] = lib.Client(self.east, self.host)
         self.mirror.write(self.east.host(self.host)["api_url"])
-        self.east.kill(self.dead)
+        self.death = threading.Timer(chance.uniform(0, 0.02), self.east.kill, [self.dead])
 
-    def call(self, method, path, body=None, headers=None, status=None):
+    @contextlib.contextmanager
+    def changing(self):
+        death, self.death = self.death, None
+        if death:
+            death.start()
+        try:
+            yield
+        finally:
+            if death:
+                death.join()
+
+    def call(self, method, path, body=None, headers=None, cluster=None, token=None):
         """Repeats the request under one key while the hosts elect a leader."""
         headers = {"Idempotency-Key": lib.new_id(), **(headers or {})}
 
         def answer():
-            with contextlib.suppress(*lib.NETWORK_ERRORS), lib.Client(self.east, self.host) as client:
-                reply = client.call(method, path, body, headers)
-                return reply if reply.status < 500 else None
-            return None
+            reply = self.clients[cluster or self.east].call(method, path, body, headers, token)
+            return reply if reply.status < 500 and "X-Tessera-Stale" not in reply.headers else None
         reply = lib.wait_until(answer, 60, 0.2)
-        if not reply or (reply.status != status if status else reply.status >= 300):
-            raise Wrong(f"{method} {path}: {reply!r}")
+        if not reply:
+            raise Wrong(f"{method} {path} gets no answer")
         return reply
 
-    def upload(self, **fields):
-        fields = {"disk_format": "raw", "container_format": "bare", **fields}
-        image = self.call("POST", "/v2/images", fields).json()["id"]
-        self.call("PUT", f"/v2/images/{image}/file", os.urandom(4096), {"Content-Type": "application/octet-stream"})
-        return image
+    def must(self, *request, **more):
+        reply = self.call(*request, **more)
+        if reply.status >= 300:
+            raise Wrong(f"{request[:2]}: {reply!r}")
+        return reply
 
-    def command(self, *words, codes=(0,)):
-        """The last word that it prints."""
-        done = remedy.tessera("image", *words, env=self.east.environment(self.host))
-        if done.returncode not in codes:
-            raise Wrong(f"{words}: exit code {done.returncode}: {done.stderr}")
-        return "".join(done.stdout.split()[-1:])
+    def command(self, *words):
+        login = {"OS_AUTH_TYPE": "admin_token", "OS_TOKEN": self.east.token(self.host),
+                 "OS_ENDPOINT": self.east.host(self.host)["api_url"], "OS_CACERT": f"{self.east.dir}/ca.pem"}
+        return remedy.tessera("image", *words, env=login)
 
-    def compare(self, cluster, host, name, model):
-        where = "east" if cluster is self.east else "west"
-        with lib.Client(cluster, host) as client:
-            found = [image["id"] for image in client.list(f"visibility=all&name={name}")]
-            expect(f"at {where} the name finds", found, [model.listed().id])
-            for version in model.versions:
-                readers = {team for team, token in self.tokens[cluster].items()
-                           if client.call("GET", f"/v2/images/{version.id}/file", token=token).status == 200}
-                if version is model.listed():
-                    expect(f"at {where} the readers of the listed version", readers, version.readers())
-                allowed = set() if version.deleted else version.readers()
-                expect(f"at {where} the surplus readers of {version.id}", readers - allowed, set())
+    def versions(self, cluster, name):
+        paths = (f"/v2/images?visibility=all&limit=1000&name={name}&os_hidden={hidden}" for hidden in ("false", "true"))
+        pages = [self.must("GET", path, cluster=cluster).json() for path in paths]
+        return {image["id"]: image for page in pages for image in page["images"]}
 
-    def check(self, name, model):
-        self.compare(self.east, self.host, name, model)
-        code, result, said = self.mirror.run()
-        expect(f"the mirror's exit code ({said})", (code, result.get("problems")), (0, []))
-        self.compare(self.west, "host1", name, model)
+    def readers(self, cluster, image):
+        return [team for team, token in self.tokens[cluster].items()
+                if self.call("GET", f"/v2/images/{image}/file", cluster=cluster, token=token).status == 200]
 
 
 # ---- the steps ----
 
 class Walk:
-    def __init__(self, sites, chance, name):
-        self.sites, self.chance, self.name, self.model = sites, chance, name, Name()
+    """The methods that are named as those of the model do the same to the product.
 
-    def one_of(self, versions):
-        return self.chance.sample(versions, min(1, len(versions)))
+    Each returns None if the product has done it, or else its refusal."""
 
-    def switch(self, version, query="", status=200):
-        self.sites.call("POST", f"/v1/images/{version.id}/replace?name={self.name}{query}", status=status)
+    MAKE_AN_IMAGE = ("build", "upload", "upload_replacing", "import_copy")  # these also get a new label
 
-    def add_member(self, version):
-        team = self.chance.choice(TEAMS)
-        if version.visibility == "shared" and team not in version.members:
-            self.sites.call("POST", f"/v2/images/{version.id}/members", {"member": self.sites.projects[team]})
-            version.members.add(team)
+    def __init__(self, sites, name):
+        self.sites, self.name, self.model, self.ids, self.taken = sites, name, Name(), {}, []
 
-    # By plain calls.
+    def call(self, *request):
+        with self.sites.changing():
+            reply = self.sites.call(*request)
+        return None if reply.status < 300 else repr(reply)
 
-    def publish_build(self):
-        """The build was shared with a tester, or even public. Then the request must say what the name is to be."""
-        usual = self.model.listed().visibility if self.model.good else "shared"
-        visibility = "public" if usual == "public" else self.chance.choice(["shared", "shared", "public"])
-        build = Version(self.sites.upload(name="build", visibility=visibility), visibility)
-        self.add_member(build)
-        query = ""
-        if self.model.good and self.model.refuses(build):
-            self.switch(build, status=409)
-            build.visibility = self.chance.choice(["public", usual, usual])
-            query = f"&visibility={build.visibility}"
-        self.switch(build, query)
-        self.model.switch(build)
+    def command(self, *words, new=None):
+        """Leaves out the @words that are None or False. The image that it prints gets the label @new."""
+        with self.sites.changing():
+            done = self.sites.command(*filter(None, words))
+        if done.returncode not in (0, 1, 3):
+            raise Wrong(f"exit code {done.returncode}: {done.stderr}")
+        if new and done.returncode == 0 and done.stdout.split()[-1] not in self.ids.values():
+            self.ids[new] = done.stdout.split()[-1]
+        return done.stderr if done.returncode else None
 
-    def make_current(self):
-        for version in self.one_of(self.model.hidden()):
-            refused = self.model.refuses(version)
-            self.switch(version, f"&from={self.model.listed().id}", 409 if refused else 200)
-            if not refused:
-                self.model.switch(version)
+    def post(self, label, route, **parameters):
+        query = urllib.parse.urlencode({key: value for key, value in parameters.items() if value})
+        return self.call("POST", f"/v1/images/{self.ids[label]}/{route}?{query}")
 
-    def share_listed(self):
-        self.add_member(self.model.listed())
+    def patch(self, label, key, value):
+        change = {"op": "replace", "path": f"/{key}", "value": value}
+        return self.call("PATCH", f"/v2/images/{self.ids[label]}", [change], PATCH)
 
-    def unshare_listed(self):
-        listed = self.model.listed()
-        for team in self.one_of(sorted(listed.audience())):
-            self.sites.call("DELETE", f"/v2/images/{listed.id}/members/{self.sites.projects[team]}")
-            listed.members.remove(team)
+    # As stock clients do.
 
-    def set_visibility_of_listed(self):
-        listed = self.model.listed()
-        listed.visibility = self.chance.choice([*VISIBILITIES, "shared"])
-        patch = [{"op": "replace", "path": "/visibility", "value": listed.visibility}]
-        self.sites.call("PATCH", f"/v2/images/{listed.id}", patch,
-                        {"Content-Type": "application/openstack-images-v2.1-json-patch"})
+    def upload(self, label, data, visibility, name=None):
+        fields = {"name": name or self.name, "visibility": visibility, "disk_format": "raw", "container_format": "bare"}
+        self.ids[label] = self.sites.must("POST", "/v2/images", fields).json()["id"]
+        self.sites.must("PUT", f"/v2/images/{self.ids[label]}/file", content(data),
+                        {"Content-Type": "application/octet-stream"})
 
-    def delete_hidden(self):
-        for version in self.one_of(self.model.hidden()):
-            self.sites.call("DELETE", f"/v2/images/{version.id}")
-            version.deleted = True
+    def build(self, label, data, visibility):
+        self.upload(label, data, visibility, f"{self.name}-{label}")
 
-    def delete_listed(self, go_back=None):
-        """Nothing then says who had the name, so the earlier version keeps its own readers."""
-        for target in self.model.earlier()[-1:]:
-            bad = self.model.listed()
-            self.sites.call("DELETE", f"/v2/images/{bad.id}")
-            (go_back or self.switch)(target)
-            self.model.list(target)
-            bad.deleted = True
+    def share(self, label, team):
+        return self.call("POST", f"/v2/images/{self.ids[label]}/members", {"member": self.sites.projects[team]})
 
-    def undelete(self):
-        for version in self.one_of([v for v in self.model.versions if v.deleted]):
-            self.sites.call("POST", f"/v1/deleted-images/{version.id}/undelete")
-            version.deleted = False
-            version.narrow_to(self.model.listed())
+    def unshare(self, label, team):
+        return self.call("DELETE", f"/v2/images/{self.ids[label]}/members/{self.sites.projects[team]}")
+
+    def set_visibility(self, label, visibility):
+        return self.patch(label, "visibility", visibility)
+
+    def set_hidden(self, label, hidden):
+        return self.patch(label, "os_hidden", hidden)
+
+    def rename(self, label):
+        return self.patch(label, "name", f"{self.name}-{label}")
+
+    def set_active(self, label, active):
+        return self.call("POST", f"/v2/images/{self.ids[label]}/actions/{'re' if active else 'de'}activate")
+
+    def delete(self, label):
+        return self.call("DELETE", f"/v2/images/{self.ids[label]}")
+
+    # By Tessera's own routes, as the page does, and by the command in turns.
+
+    def undelete(self, label):
+        return self.call("POST", f"/v1/deleted-images/{self.ids[label]}/undelete")
+
+    def publish(self, label, visibility=None, force=False):
+        if len(self.taken) % 2:
+            return self.post(label, "replace", name=self.name, visibility=visibility, force=force and "true")
+        return self.command("set", self.ids[label], "--name", self.name, "--replace", visibility and f"--{visibility}",
+                            force and "--force")
+
+    def roll_back(self, label, visibility=None, to=None, force=False):
+        if len(self.taken) % 2 and (to or force):
+            return self.post(label, "rollback", visibility=visibility, to=self.ids.get(to), force=force and "true")
+        return self.command("rollback", self.ids[label], visibility and f"--{visibility}", to and "--to",
+                            self.ids.get(to), force and "--force")
 
     # By the command.
 
-    def upload(self):
-        visibility, path = self.model.listed().visibility, pathlib.Path(self.sites.east.dir, "build.raw")
-        path.write_bytes(os.urandom(4096))
-        image = self.sites.command("upload", path, "--name", self.name, f"--{visibility}", "--replace")
-        self.model.switch(Version(image, visibility))
+    def upload_replacing(self, label, data, visibility=None):
+        path = pathlib.Path(self.sites.east.dir, "build.raw")
+        path.write_bytes(content(data))
+        return self.command("upload", path, "--name", self.name, "--replace", visibility and f"--{visibility}",
+                            new=label)
 
-    def roll_back(self):
-        by_id = self.chance.random() < 0.5
-        earlier = [v for v in self.model.earlier() if v.data is not self.model.listed().data]
-        is_done = self.model.restored and not by_id
-        moves = not is_done and bool(earlier) and not self.model.refuses(earlier[-1])
-        self.sites.command("rollback", self.model.listed().id if by_id else self.name,
-                           codes=[0 if moves or is_done else 3])
-        if moves:
-            self.model.switch(earlier[-1])
+    def roll_back_name(self, visibility=None):
+        return self.command("rollback", self.name, visibility and f"--{visibility}")
 
-    def delete_and_roll_back(self):
-        self.delete_listed(lambda _: self.sites.command("rollback", self.name))
+    def unshare_name(self, team):
+        return self.command("unshare", self.name, self.sites.projects[team])
 
-    def share_name(self):
-        listed, team = self.model.listed(), self.chance.choice(TEAMS)
-        if listed.visibility == "shared":
-            self.sites.command("share", self.name, self.sites.projects[team])
-            listed.members.add(team)
+    def set_visibility_of_name(self, visibility):
+        return self.command("set", self.name, f"--{visibility}")
 
-    def unshare_name(self):
-        listed, team = self.model.listed(), self.chance.choice(TEAMS)
-        codes = [0] if team in listed.audience() else [0, 1, 3]
-        self.sites.command("unshare", self.name, self.sites.projects[team], codes=codes)
-        for version in [listed, *self.model.hidden()]:
-            if version.visibility == "shared":
-                version.members.discard(team)
-
-    def set_visibility_of_name(self):
-        visibility = self.model.listed().visibility = self.chance.choice([*VISIBILITIES, "shared"])
-        self.sites.command("set", self.name, f"--{visibility}")
-        for version in self.model.hidden():
-            if (version.visibility, visibility) == ("public", "shared"):  # its dormant members must not wake
-                version.members &= self.model.listed().members
-            version.visibility = narrower(version.visibility, visibility)
-
-    def export_and_import(self):
-        original = self.chance.choice([self.model.listed(), *self.model.hidden()])
+    def import_copy(self, label, original):
         folder = os.path.join(self.sites.east.dir, lib.new_id())
-        self.sites.command("export", original.id, folder)
-        image = self.sites.command("import", folder, "--new-id")
-        copy = Version(image, original.visibility, original.audience(), original.data)
-        copy.narrow_to(self.model.listed())
-        self.model.versions.append(copy)
+        refusal = self.command("export", self.ids[original], folder)
+        return refusal or self.command("import", folder, "--new-id", new=label)
 
-    def clean_up(self):
-        count = self.chance.randint(1, 3)
-        self.sites.command("delete", "--hidden", "--name", self.name, "--keep", count, "--yes")
-        page = self.sites.call("GET", f"/v2/images?visibility=all&os_hidden=true&limit=100&name={self.name}").json()
-        gone = [v for v in self.model.hidden() if v.id not in {image["id"] for image in page["images"]}]
-        earlier = self.model.earlier()
-        expect(f"--keep {count} has deleted the earlier versions", [v for v in earlier if v in gone], earlier[:-count])
-        for version in gone:
-            self.model.forget(version)
+    def clean_up(self, keep):
+        return self.command("delete", "--hidden", "--name", self.name, "--keep", keep, "--yes")
 
-    PLAIN = (publish_build, publish_build, make_current, make_current, make_current, share_listed, share_listed,
-             unshare_listed, unshare_listed, set_visibility_of_listed, delete_hidden, delete_listed, undelete, undelete)
-    BY_COMMAND = (upload, upload, roll_back, roll_back, roll_back, delete_and_roll_back, share_name, share_name,
-                  unshare_name, set_visibility_of_name, export_and_import, clean_up)
+    # Comparing.
 
-    def go(self, kinds):
-        """Returns what was wrong first, or None."""
-        steps = [Walk.publish_build, *self.chance.choices(kinds, k=STEPS)]
-        for number, step in enumerate(steps, 1):
-            if number % STEPS_PER_DEATH == 0:
-                self.sites.kill_another(self.chance)
-            try:
-                step(self)
-                self.sites.call("GET", "/v2/images?limit=1")  # a step that does nothing has outlasted no election
-                self.sites.check(self.name, self.model)
-            except Wrong as wrong:
-                return f"step {number}, after {[done.__name__ for done in steps[:number][-6:]]}: {wrong}"
+    def take(self, verb, *arguments):
+        """Raises Undecided before it has done anything, or Wrong."""
+        step, model, reason = (verb, *arguments), copy.deepcopy(self.model), None
+        if verb in self.MAKE_AN_IMAGE:
+            arguments = (f"v{len(self.ids) + 1}", *arguments)
+        try:
+            getattr(model, verb)(*arguments)
+        except Refused as refusal:
+            model, reason = self.model, str(refusal)
+        model.check_decided()
+        self.model = model
+        self.taken.append(step)
+        refusal = getattr(self, verb)(*arguments)
+        if bool(refusal) != bool(reason):
+            raise Wrong(f"it is refused: {refusal}" if refusal else f"it succeeds, although {reason}")
+        self.compare(self.sites.east, "east")
+
+    def compare(self, cluster, where):
+        found, labels = self.sites.versions(cluster, self.name), {image: label for label, image in self.ids.items()}
+        found = {labels.get(key, key): image for key, image in found.items()}
+        versions = {label: image for label, image in self.model.images.items() if image in self.model.versions()}
+        if cluster is self.sites.west:  # it keeps the copies of deleted images for a while
+            gone = {label: found.pop(label, {}) for label, image in self.model.images.items() if image.deleted}
+            served = [label for label, image in gone.items() if image.get("status") == "active"]
+            expect("west serves the deleted versions", served, [])
+        expect(f"at {where} the name has", sorted(found), sorted(versions))
+        for label, version in versions.items():
+            image = found[label]
+            expect(f"at {where}, whether {label} is hidden", image["os_hidden"], version.hidden)
+            expect(f"at {where} the mark of {label}", image.get(STATE), version.mark)
+            expect(f"at {where} the visibility of {label}", image["visibility"], version.visibility)
+            expect(f"at {where} the readers of {label}", self.sites.readers(cluster, image["id"]),
+                   [team for team in TEAMS if version.active and version.admits(team)])
+        hidden = [label for label, version in versions.items() if version.hidden]
+        expect(f"at {where} the hidden versions were published in the order",
+               in_order({label: found[label].get(PUBLISHED) for label in hidden}),
+               in_order({label: versions[label].published for label in hidden}))
+
+    def compare_west(self):
+        code, result, said = self.sites.mirror.run()
+        expect(f"the mirror's exit code and problems ({said})", (code, result.get("problems")), (0, []))
+        self.compare(self.sites.west, "west")
+
+    def first_fault(self, go):
+        """Calls go(self). Returns what was wrong first with the steps that have led there, or None."""
+        try:
+            go(self)
+        except Wrong as wrong:
+            return f"{wrong}, in the last of the steps {self.taken}"
         return None
 
 
+# ---- choosing the steps ----
+
+def draw(chance, walk):
+    """The next step. Most are about the last version, as those of real users are."""
+    model = walk.model
+    living = [label for label, image in model.images.items() if not image.deleted]
+    if not living:
+        return "upload_replacing", chance.randrange(CONTENTS)
+
+    def some(wanted):
+        return chance.choice([label for label, image in model.images.items() if wanted(image)] or living)
+
+    anyone, team, data = chance.choice(living), chance.choice(TEAMS), chance.randrange(CONTENTS)
+    label = chance.choice([anyone, some(lambda image: image is model.last())])
+    visibility = chance.choice(["shared", *VISIBILITIES])
+    usual = model.last().visibility if model.last() else visibility
+    stated, force = chance.choice([None, None, usual, usual, visibility]), chance.random() < 0.25
+    room = len(living) < VERSIONS_MAX
+    weights = {
+        chance.choice(walk.taken): 12,
+        ("upload_replacing", data, stated): 12 * room,
+        ("build", data, visibility): 5 * room,
+        ("upload", data, visibility): 2 * room,
+        ("import_copy", anyone): 1 * room,
+        ("publish", some(lambda image: not image.has_name and not image.deleted), stated, force): 12,
+        ("roll_back", label, stated, chance.choice([None, None, anyone]), force): 10,
+        ("roll_back_name", stated): 4,
+        ("share", label, team): 12,
+        ("unshare", some(lambda image: team in image.audience() and not image.deleted), team): 4,
+        ("unshare_name", team): 2,
+        ("set_visibility", label, visibility): 4,
+        ("set_visibility_of_name", visibility): 3,
+        ("set_hidden", label, not model.images[label].hidden): 4,
+        ("set_active", anyone, not model.images[anyone].active): 2,
+        ("rename", label): 1,
+        ("delete", label): 4,
+        ("undelete", some(lambda image: image.deleted)): 4,
+        ("clean_up", chance.randint(1, 2)): 4,
+    }
+    return chance.choices(list(weights), weights.values())[0]
+
+
+def at_random(chance):
+    def go(walk):
+        while len(walk.taken) < STEPS:
+            try:
+                walk.take(*draw(chance, walk))
+            except Undecided:
+                continue
+            if len(walk.taken) % STEPS_PER_MIRROR == 0:
+                walk.compare_west()
+            if len(walk.taken) % STEPS_PER_DEATH == STEPS_PER_DEATH // 2:
+                walk.sites.plan_death(random.Random(chance.random()))
+    return go
+
+
+def builds(count, visibility=None):
+    return [("upload_replacing", number, visibility) for number in range(count)]
+
+
+# Chance finds these too, but not in every run.
+KNOWN_MISTAKES = {
+    "a job repeats an old publication, and cleans up": [*builds(6), ("publish", "v4"), ("clean_up", 3)],
+    "a stock client removes a member": [*builds(1), ("share", "v1", "red"), ("upload_replacing", 1),
+                                        ("unshare", "v2", "red")],
+    "the next night brings the data that was rolled back": [*builds(2), ("roll_back_name",), ("upload_replacing", 1)],
+    "a name is made public by mistake": [*builds(1), ("share", "v1", "red"), ("upload_replacing", 1, "public"),
+                                         ("roll_back", "v2"), ("roll_back", "v2", "shared")],
+    "a bad build is deleted, and a fix follows": [*builds(1), ("share", "v1", "red"), ("upload_replacing", 1),
+                                                  ("delete", "v2"), ("upload_replacing", 2)],
+    "a bad build is no longer listed": [*builds(3), ("roll_back", "v2"), ("roll_back", "v2", None, None, True),
+                                        ("roll_back_name",)],
+}
+
+
 def body(east, results):
-    seed = lib.seed_from_environment()
+    seed = lib.seed_from_environment() if lib.LONG or "SEED" in os.environ else 1
     results.note(f"SEED={seed}")
     with lib.Cluster(hosts=1) as west:
         sites = Sites(east, west)
+        for number, (story, steps) in enumerate(KNOWN_MISTAKES.items()):
+            fault = Walk(sites, f"known{number}").first_fault(lambda walk, steps=steps: [walk.take(*s) for s in steps])
+            results.equal(story, fault, None)
         for number in range(WALKS):
-            walk = Walk(sites, random.Random(seed + number), f"app{number}")
-            kinds = Walk.PLAIN + (Walk.BY_COMMAND if number > 0 else ())
-            results.equal(f"walk {number} finds nothing wrong", walk.go(kinds), None)
+            fault = Walk(sites, f"app{number}").first_fault(at_random(random.Random(seed + number)))
+            results.equal(f"the walk with the seed {seed + number} finds nothing wrong", fault, None)
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ from lib.version_rules import VISIBILITIES, Name, Refused, Undecided
 TEAMS = ("red", "blue")
 WALKS, STEPS = (30, 80) if lib.LONG else (4, 50)
 STEPS_PER_DEATH, STEPS_PER_MIRROR = 45, 10
-VERSIONS_MAX, CONTENTS = 7, 6
+VERSIONS_MAX, CONTENTS = 7, 8
 STATE, PUBLISHED = "os_glance_version_state", "os_glance_version_published"
 PATCH = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
 
@@ -226,19 +226,23 @@ class Walk:
 
     # Comparing.
 
-    def take(self, verb, *arguments):
-        """Raises Undecided before it has done anything, or Wrong."""
-        step, model, reason = (verb, *arguments), copy.deepcopy(self.model), None
-        if verb in self.MAKE_AN_IMAGE:
-            arguments = (f"v{len(self.ids) + 1}", *arguments)
+    def with_label(self, verb, arguments):
+        return (f"v{len(self.ids) + 1}", *arguments) if verb in self.MAKE_AN_IMAGE else arguments
+
+    def foresee(self, verb, *arguments):
+        """(the model after this step, the reason why it is refused or None). It may raise Undecided."""
+        model = copy.deepcopy(self.model)
         try:
-            getattr(model, verb)(*arguments)
+            getattr(model, verb)(*self.with_label(verb, arguments))
         except Refused as refusal:
-            model, reason = self.model, str(refusal)
+            return self.model, str(refusal)
         model.check_decided()
-        self.model = model
-        self.taken.append(step)
-        refusal = getattr(self, verb)(*arguments)
+        return model, None
+
+    def take(self, verb, *arguments):
+        self.model, reason = self.foresee(verb, *arguments)
+        self.taken.append((verb, *arguments))
+        refusal = getattr(self, verb)(*self.with_label(verb, arguments))
         if bool(refusal) != bool(reason):
             raise Wrong(f"it is refused: {refusal}" if refusal else f"it succeeds, although {reason}")
         self.compare(self.sites.east, "east")
@@ -292,7 +296,7 @@ def draw(chance, walk):
 
     anyone, team, data = chance.choice(living), chance.choice(TEAMS), chance.randrange(CONTENTS)
     label = chance.choice([anyone, some(lambda image: image is model.last())])
-    visibility = chance.choice(["shared", *VISIBILITIES])
+    visibility = chance.choice(["shared"] * 3 + list(VISIBILITIES))
     usual = model.last().visibility if model.last() else visibility
     stated, force = chance.choice([None, None, usual, usual, visibility]), chance.random() < 0.25
     room = len(living) < VERSIONS_MAX
@@ -301,12 +305,12 @@ def draw(chance, walk):
         ("upload_replacing", data, stated): 12 * room,
         ("build", data, visibility): 5 * room,
         ("upload", data, visibility): 2 * room,
-        ("import_copy", anyone): 1 * room,
-        ("publish", some(lambda image: not image.has_name and not image.deleted), stated, force): 12,
+        ("import_copy", anyone): 2 * room,
+        ("publish", some(lambda image: not image.has_name and not image.deleted), stated, force): 10,
         ("roll_back", label, stated, chance.choice([None, None, anyone]), force): 10,
         ("roll_back_name", stated): 4,
         ("share", label, team): 12,
-        ("unshare", some(lambda image: team in image.audience() and not image.deleted), team): 4,
+        ("unshare", some(lambda image: team in image.audience() and not image.deleted), team): 6,
         ("unshare_name", team): 2,
         ("set_visibility", label, visibility): 4,
         ("set_visibility_of_name", visibility): 3,
@@ -320,13 +324,19 @@ def draw(chance, walk):
     return chance.choices(list(weights), weights.values())[0]
 
 
+def choose(chance, walk):
+    """Most random steps would be refused, and the walk would not get far with them."""
+    while True:
+        step = draw(chance, walk)
+        with contextlib.suppress(Undecided):
+            if walk.foresee(*step)[1] is None or chance.random() < 0.3:
+                return step
+
+
 def at_random(chance):
     def go(walk):
         while len(walk.taken) < STEPS:
-            try:
-                walk.take(*draw(chance, walk))
-            except Undecided:
-                continue
+            walk.take(*choose(chance, walk))
             if len(walk.taken) % STEPS_PER_MIRROR == 0:
                 walk.compare_west()
             if len(walk.taken) % STEPS_PER_DEATH == STEPS_PER_DEATH // 2:

@@ -114,6 +114,10 @@ struct local_host {
     struct timer hosts_timer;
     char *hosts_text; /* hosts.json as written */
     bool hosts_writing;
+
+    /* former_history.c */
+    char former_history[64]; /* its folder in damaged/; "": there is none */
+    bool seeks_former_history;
 };
 
 /* --- from start to stop --------------------------------------------------------------------- */

@@ -90,6 +90,11 @@ void rollback_watch(struct consensus *c,
     rollback_pump(c);
 }
 
+const char *rollback_contradiction(const struct consensus *c)
+{
+    return core_contradiction(c->core);
+}
+
 uint64_t rollback_alone_after(const struct consensus *c)
 {
     return c->rollback.alone_after;

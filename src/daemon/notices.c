@@ -6,6 +6,7 @@
 #include "daemon/daemon.h"
 #include "daemon/config/stored.h"
 #include "tessera/host/fork.h"
+#include "tessera/host/former_history.h"
 #include "tessera/host/meet.h"
 #include "tessera/host/arrive.h"
 #include "tessera/base/log.h"
@@ -145,6 +146,7 @@ void notices_warn(void *daemon, json_t *warnings)
     size_t i;
     keystone_warn(d, own);
     fork_warn(&d->host, own);
+    former_history_warn(&d->host, own);
     meet_warn(&d->host, own);
     warn_clock(d, own);
     cert_uses_warn(d, own);

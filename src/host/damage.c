@@ -10,9 +10,9 @@
  *
  * damage_finish writes the new incarnation and "discard" into host.json in one step, moves raft/
  * and meta/ to damaged/<time>-<old incarnation>/, and removes "discard" from host.json. After a
- * crash in between, the next start continues. The KEPT newest folders in damaged/ stay. blobs/ and
- * index/ stay in place, except that a damaged chunk index is moved away as well, and made again
- * from blobs/. */
+ * crash in between, the next start continues. The KEPT newest folders in damaged/ stay, and so do
+ * those of former_history.h. blobs/ and index/ stay in place, except that a damaged chunk index is
+ * moved away as well, and made again from blobs/. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,6 +20,7 @@
 
 #include "host/parts.h"
 #include "tessera/host/fork.h"
+#include "tessera/host/former_history.h"
 #include "host/recheck.h"
 #include "tessera/base/log.h"
 #include "tessera/base/scoped.h"
@@ -162,7 +163,9 @@ static void prune(struct fs *fs, const char *damaged)
     qsort(f.names, f.count, NAME_BYTES, by_name);
     for (size_t i = 0; i + KEPT < f.count; i++) {
         path_join(path, damaged, f.names[i]);
-        (void)remove_tree(fs, path); /* what cannot be deleted only takes up space */
+        if (!former_history_is_in(fs, damaged, f.names[i])) {
+            (void)remove_tree(fs, path); /* what cannot be deleted only takes up space */
+        }
     }
 }
 
@@ -185,7 +188,7 @@ static int move_one(const struct local_host *h, const char *target, const char *
 int damage_quarantine(struct local_host *h, uint64_t raft_id, const char *const *names,
                       size_t count)
 {
-    char damaged[PATH_BYTES], target[PATH_BYTES], folder[NAME_BYTES];
+    char damaged[PATH_BYTES], target[PATH_BYTES], unfinished[PATH_BYTES], folder[NAME_BYTES];
     struct tm tm;
     time_t now = (time_t)(h->env.ops->own_clock_us(h) / 1000000);
     (void)gmtime_r(&now, &tm);
@@ -194,9 +197,14 @@ int damage_quarantine(struct local_host *h, uint64_t raft_id, const char *const 
                    (unsigned long long)raft_id_incarnation(raft_id));
     path_join(damaged, h->cfg->data_dir, "damaged");
     path_join(target, damaged, folder);
-    int rv = 0;
+    path_join(unfinished, h->cfg->data_dir, FORMER_HISTORY_UNFINISHED);
+    bool is_history = former_history_is_in(h->env.fs, h->cfg->data_dir, FORMER_HISTORY_UNFINISHED);
+    int rv = is_history ? fs_mkdirs(h->env.fs, damaged) : 0;
     for (size_t i = 0; rv == 0 && i < count; i++) {
-        rv = move_one(h, target, names[i]);
+        rv = move_one(h, is_history ? unfinished : target, names[i]);
+    }
+    if (rv == 0 && is_history) {
+        rv = fs_rename(h->env.fs, unfinished, target);
     }
     if (rv == 0) {
         rv = fs_sync_dir(h->env.fs, h->cfg->data_dir);
@@ -235,12 +243,17 @@ int damage_finish(struct local_host *h, uint64_t raft_id)
 {
     struct host_files before = h->files;
     int rv = host_files_keep_room(h->env.fs, h->cfg->data_dir, h->env.sizes.first_start_bytes);
+    bool contradicted = strcmp(h->damage.code, WARNING_TWO_HISTORIES) == 0;
+    if (rv == 0 && contradicted) {
+        rv = former_history_begin(h);
+    }
     if (rv != 0) {
         return rv;
     }
     h->files.me.raft_id = raft_id;
     h->files.discard = true;
-    if (strcmp(h->damage.code, WARNING_NEW_GENERATION) != 0) { /* otherwise no disk needs a check */
+    if (!contradicted &&
+        strcmp(h->damage.code, WARNING_NEW_GENERATION) != 0) { /* a disk is suspect */
         (void)str_copy(h->files.rebuilt_code, sizeof(h->files.rebuilt_code), h->damage.code);
         (void)str_copy(h->files.rebuilt_reason, sizeof(h->files.rebuilt_reason), h->damage.reason);
     }

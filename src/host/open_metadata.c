@@ -1,4 +1,5 @@
 /* Opens what a host knows: the metadata store and the consensus log. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "host/parts.h"
@@ -7,6 +8,7 @@
 #include "tessera/base/log.h"
 #include "tessera/base/need.h"
 #include "tessera/consensus.h"
+#include "tessera/consensus/rollback.h"
 #include "tessera/model/warning_codes.h"
 
 int facts_open_meta(struct local_host *h, struct err *err)
@@ -51,9 +53,17 @@ static void on_lost(void *arg)
 static void on_fatal(void *arg, int code, const char *reason)
 {
     struct local_host *h = arg;
+    const char *contradiction = h->consensus != NULL ? rollback_contradiction(h->consensus) : NULL;
+    const char *of_log = contradiction != NULL ? WARNING_TWO_HISTORIES : WARNING_LOG_DAMAGED;
+    char text[ERR_MSG_SIZE];
+    if (contradiction != NULL) {
+        (void)snprintf(text, sizeof(text), "its log and the leader's have two histories (%s)",
+                       contradiction);
+        reason = text;
+    }
     if (code == TSR_ECORRUPT && rejoin_possible(h)) {
-        damage_rebuild(h, meta_damaged(h->meta) > 0 ? WARNING_STATE_DAMAGED : WARNING_LOG_DAMAGED,
-                       reason, false);
+        damage_rebuild(h, meta_damaged(h->meta) > 0 ? WARNING_STATE_DAMAGED : of_log, reason,
+                       false);
     }
     if (code == TSR_EIO && system_disk_await(h)) {
         return;

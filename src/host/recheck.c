@@ -119,11 +119,12 @@ static void check_index(struct local_host *h)
     }
 }
 
-/* Other codes mean that whole files are in the wrong place. */
+/* Other codes mean that whole files are in the wrong place. A contradiction has to show again. */
 static bool of_files(const struct damage *damage)
 {
     return strcmp(damage->code, WARNING_STATE_DAMAGED) == 0 ||
-           strcmp(damage->code, WARNING_LOG_DAMAGED) == 0;
+           strcmp(damage->code, WARNING_LOG_DAMAGED) == 0 ||
+           strcmp(damage->code, WARNING_TWO_HISTORIES) == 0;
 }
 
 bool recheck_confirms(struct local_host *h, const struct damage *noted)

@@ -19,6 +19,7 @@
 #include <string.h>
 
 #include "host/parts.h"
+#include "tessera/host/former_history.h"
 #include "tessera/host/meet.h"
 #include "host/recheck.h"
 #include "tessera/base/assert.h"
@@ -159,6 +160,7 @@ static void on_keep(struct timer *timer)
     }
     timer_start(&h->hosts_timer, KEEP_EVERY_MS);
     damage_forget_rebuilt(h);
+    former_history_watch(h);
     size_t size = 0;
     char *text = h->hosts_writing ? NULL : others(h, &size);
     if (text == NULL || (h->hosts_text != NULL && strcmp(text, h->hosts_text) == 0)) {
@@ -190,6 +192,7 @@ void rejoin_keep_hosts(struct local_host *h)
         last_answers_restore(h->cluster, (uint64_t)json_int(host, "id", 0),
                              json_int(host, "answered_us", 0));
     }
+    former_history_find(h);
     timer_init(&h->hosts_timer, h->env.control, on_keep);
     timer_start(&h->hosts_timer, 1);
 }

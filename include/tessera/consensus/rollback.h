@@ -20,6 +20,10 @@ void rollback_watch(struct consensus *c,
 /* Halts and calls on_split, because of evidence that the owner has found. */
 void rollback_split(struct consensus *c, struct rollback_split split);
 
+/* In a larger group, a host notices two histories only when a leader contradicts what it has
+ * committed. It then stops with TSR_ECORRUPT. Returns what was contradicted, or NULL. */
+const char *rollback_contradiction(const struct consensus *c);
+
 /* This host is the only voter, and no other host has seen what it added after this index. 0: it is
  * not alone. */
 uint64_t rollback_alone_after(const struct consensus *c);

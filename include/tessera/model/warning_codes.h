@@ -185,8 +185,11 @@
     X(HOST_TWICE, WARNING,                                                                         \
       "A second process ran with a host's identity within the last minute, or a host came "        \
       "back with an older state of its disk.",                                                     \
-      "If that host's disk was restored from a snapshot or a copy, wait: it rebuilds itself. "     \
-      "Otherwise find the copy of its `data_dir`, and stop the host that runs on it.",             \
+      "If that host's disk was restored from a snapshot or a copy, it rebuilds itself when the "   \
+      "others have a quorum. Otherwise find the copy of its `data_dir`, and stop the host that "   \
+      "runs on it. That machine can join with another `host_name` after a reset. If the refused "  \
+      "machine is the right one, stop the other one, remove `damage.json` from the refused one's " \
+      "`data_dir`, and restart it.",                                                               \
       "Stop the copy of %s", "systemctl stop tesserad")                                            \
     X(HOST_REMOVED, ERROR,                                                                         \
       "This host was removed, or its disk belongs to an earlier installation of the host.",        \
@@ -308,6 +311,15 @@
       "dropped.",                                                                                  \
       "Correct the receiver, or the `webhook_` settings: see docs/webhooks.md.",                   \
       "Check the receiver of the webhook", "journalctl -u tesserad --since -1h")                   \
+    X(TWO_HISTORIES, ERROR,                                                                        \
+      "Hosts went back in time and formed a quorum. A host whose log contradicted theirs has "     \
+      "rebuilt itself, and the changes that only it had are missing. The warning stays while its " \
+      "former history is in `damaged/`.",                                                          \
+      "Hosts went back in time, as after a restore of their VMs, so acknowledged changes may be "  \
+      "missing. To return to this host's history, see docs/recovery.md. To stay with the "         \
+      "cluster's, get the data of missing images back with `tessera orphans --recover`, and "      \
+      "delete that folder.",                                                                       \
+      "Decide whether to return to the history of %s", "tessera orphans")                          \
     X(LOG_DAMAGED, WARNING,                                                                        \
       "A host's log or vote is damaged or may be incomplete. The host does not vote, and rejoins " \
       "automatically. The warning stays for a minute afterwards.",                                 \
@@ -320,8 +332,11 @@
     X(STATE_DIVERGED, WARNING,                                                                     \
       "A host's metadata differs from the leader's at the same index. If the host is in the "      \
       "minority, it rebuilds its store.",                                                          \
-      "Check that host's memory. With two hosts, decide which of them is right, and see "          \
-      "docs/recovery.md.",                                                                         \
+      "Check that host's memory, unless a host went back in time, which can lead to two leaders. " \
+      "A host that rebuilds loses the changes that only it had. Without a majority that agrees, "  \
+      "as with two hosts, nothing is discarded and this warning stays. Then choose the host "      \
+      "whose "                                                                                     \
+      "history you keep, recover it, and reset the others: see docs/recovery.md.",                 \
       "Check the memory of %s", "journalctl -k --since -1h")                                       \
     X(DISK_NEARFULL, WARNING,                                                                      \
       "Less than a tenth of a disk is free, or too few hosts have space for an upload of 1 GiB "   \

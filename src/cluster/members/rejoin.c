@@ -120,10 +120,10 @@ static void show_damage(struct cluster *c, uint64_t host, const json_t *args)
         return;
     }
     const char *code = json_str_or(args, "code", WARNING_LOG_DAMAGED);
-    bool known = strcmp(code, WARNING_LOG_DAMAGED) == 0 ||
-                 strcmp(code, WARNING_STATE_DAMAGED) == 0 ||
-                 strcmp(code, WARNING_STATE_DIVERGED) == 0 ||
-                 strcmp(code, WARNING_HOST_TWICE) == 0 || strcmp(code, WARNING_NEW_GENERATION) == 0;
+    bool known =
+        strcmp(code, WARNING_LOG_DAMAGED) == 0 || strcmp(code, WARNING_STATE_DAMAGED) == 0 ||
+        strcmp(code, WARNING_STATE_DIVERGED) == 0 || strcmp(code, WARNING_TWO_HISTORIES) == 0 ||
+        strcmp(code, WARNING_HOST_TWICE) == 0 || strcmp(code, WARNING_NEW_GENERATION) == 0;
     json_auto_t *report = json_object();
     json_set_str(report, "damage", known ? code : WARNING_LOG_DAMAGED);
     json_set_str(report, "damage_reason", json_str_or(args, "reason", ""));
@@ -228,15 +228,18 @@ static void rejoin_decide(struct cluster_op *op, struct meta_view *view, const s
     }
 }
 
-/* There may be no leader because that host is damaged, and then only this host can say so. */
+/* There may be no leader because that host is damaged or was refused, and then only this host can
+ * say so. A refused process may also be a copy, which must not speak for an original that runs. */
 static void show_damage_without_leader(struct cluster_op *op)
 {
     struct cluster *c = op->c;
     uint64_t raft_id = (uint64_t)json_int(op->args, "raft_id", 0);
     const char *code = json_str_or(op->args, "code", "");
-    bool damaged =
-        strcmp(code, WARNING_LOG_DAMAGED) == 0 || strcmp(code, WARNING_STATE_DAMAGED) == 0;
-    if (damaged && cluster_leader_host(c) == 0 &&
+    bool damaged = strcmp(code, WARNING_LOG_DAMAGED) == 0 ||
+                   strcmp(code, WARNING_STATE_DAMAGED) == 0 ||
+                   strcmp(code, WARNING_TWO_HISTORIES) == 0;
+    bool refused = strcmp(code, WARNING_HOST_TWICE) == 0 && !health_fresh(c, op->from);
+    if ((damaged || refused) && cluster_leader_host(c) == 0 &&
         belonging_check_member(c, op->from, raft_id) == 0) {
         show_damage(c, op->from, op->args);
     }

@@ -225,8 +225,13 @@ static json_t *advise(struct cluster *c, const char *other, bool serves)
     json_auto_t *leaving = tsr_need(advise_leaving(other, serves));
     if (now.other == now.superseded_by) {
         return json_sprintf(
-            "%s To serve clients from this host instead, switch host %s off, and run "
-            "`tessera cluster takeover --accept-loss` here.",
+            "%s To serve clients from this host instead, copy the new images of host %s, reset "
+            "that host, and let it join this one. If it is lost, switch it off, and remove it or "
+            "run "
+            "`tessera cluster takeover --accept-loss` here. Either way, caches that have followed "
+            "it must be reset and join again. Until you have chosen, add no other host to this "
+            "one, "
+            "because it could take the virtual IP.",
             json_string_value(leaving), other);
     }
     if (is_alone_but_for(c, 0)) {

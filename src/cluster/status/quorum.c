@@ -66,7 +66,8 @@ bool quorum_lacks_damaged(const struct host_report *report)
 {
     return !report->own && report->damage != NULL &&
            (strcmp(report->damage, WARNING_LOG_DAMAGED) == 0 ||
-            strcmp(report->damage, WARNING_STATE_DAMAGED) == 0);
+            strcmp(report->damage, WARNING_STATE_DAMAGED) == 0 ||
+            strcmp(report->damage, WARNING_TWO_HISTORIES) == 0);
 }
 
 /* The advice follows the checks of members/takeover.c, so that its command is not refused. */
@@ -191,6 +192,51 @@ static json_t *warn_lost_majority(struct cluster *c, bool run, json_t *list)
     return warning;
 }
 
+/* The voters that ask to rejoin because of @code, and so have no vote until there is a quorum. */
+static uint64_t waiting_voters(struct cluster *c, const struct tolerance *t, const char *code)
+{
+    uint64_t set = 0;
+    for (size_t i = 0; i < t->count; i++) {
+        const struct host_report *report = health_report(c, t->hosts[i].id);
+        if (!report->own && report->damage != NULL && strcmp(report->damage, code) == 0) {
+            set |= host_set_of(i);
+        }
+    }
+    return set & t->voters;
+}
+
+/* If too many voters have another history or an older state, no start of a host brings a quorum.
+ * Returns false if that is not the case, or if a takeover can help. */
+static bool warn_went_back(struct cluster *c, const struct tolerance *t, json_t *list)
+{
+    uint64_t refused = waiting_voters(c, t, WARNING_HOST_TWICE);
+    uint64_t contradicted = waiting_voters(c, t, WARNING_TWO_HISTORIES);
+    unsigned left = host_set_size(t->voters & ~refused & ~contradicted);
+    if ((refused | contradicted) == 0 || left > host_set_size(t->voters) / 2 ||
+        pair_facts(c)->other != 0) {
+        return false;
+    }
+    json_t *warning = warning_add(
+        list, (struct warning){.code = WARNING_NO_QUORUM, .reason = "went_back"}, "%s, because %s",
+        no_majority,
+        contradicted != 0 ? "the voters have two histories"
+                          : "this host has refused voters whose disks went back in time");
+    const char *loss = contradicted != 0
+                           ? "The cluster goes on with the recovered host's history."
+                           : "That loses nothing, unless the refused hosts have accepted changes "
+                             "among themselves. "
+                             "If they run on copies of their disks, start the originals instead.";
+    json_object_set_new(
+        warning, "remedy",
+        json_sprintf("Only a forced recovery brings the quorum back. Stop the service %s, and run "
+                     "`tesserad --config FILE --recover`, which says how to go on "
+                     "(docs/recovery.md). The other hosts then rejoin by themselves. %s",
+                     left > 1 ? "on each host that still votes" : "on this host", loss));
+    json_object_set_new(warning, "causes", json_array()); /* nothing can be mended first */
+    warning_hosts_set(warning, t, refused | contradicted);
+    return true;
+}
+
 static json_t *advise_return(const char *other, bool runs)
 {
     if (runs) {
@@ -260,7 +306,9 @@ void quorum_warnings(struct cluster *c, enum quorum quorum, const struct toleran
                         "%s: changes are refused until there is room", quorum_describe(quorum));
         warning_hosts_set(warning, t, t->voters & ~t->writable);
     } else if (quorum == QUORUM_LOST) {
-        warning_hosts_set(warn_lost(c, voters_run(c, t), list), t, missing_voters(c, t));
+        if (!warn_went_back(c, t, list)) {
+            warning_hosts_set(warn_lost(c, voters_run(c, t), list), t, missing_voters(c, t));
+        }
     } else if (quorum == QUORUM_LEFT) {
         warn_own_disk(c, list);
     } else if (quorum == QUORUM_HELD && voters >= 3 && up <= voters / 2 + 1 && up < voters) {

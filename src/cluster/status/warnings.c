@@ -118,11 +118,16 @@ static void warn_data(json_t *list, const struct host *host)
     const struct host_report *report = &host->report;
     const char *damage = report->damage;
     if (damage != NULL) {
-        warning_add_detail(list, (struct warning){.code = damage,
-                                                  .host = host->name,
-                                                  .detail = report->damage_reason != NULL
-                                                                ? report->damage_reason
-                                                                : "rebuilt"});
+        json_t *warning = warning_add_detail(
+            list, (struct warning){.code = damage,
+                                   .host = host->name,
+                                   .detail = report->damage_reason != NULL ? report->damage_reason
+                                                                           : "rebuilt"});
+        if (strcmp(damage, WARNING_TWO_HISTORIES) == 0) { /* it has given up nothing yet */
+            json_set_str(warning, "remedy",
+                         "Some hosts went back in time. When the others have a quorum, this one "
+                         "rebuilds itself, and keeps its history in damaged/ in its data_dir.");
+        }
     }
     if (report->damaged_records > 0) {
         warning_add(list, (struct warning){.code = WARNING_STATE_DAMAGED, .host = host->name},

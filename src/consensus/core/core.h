@@ -123,6 +123,8 @@ uint64_t core_leader_index(const struct core *core);
 uint64_t core_commit(const struct core *core); /* never goes back */
 /* The same, with what this host knows to be committed elsewhere. */
 uint64_t core_known_commit(const struct core *core);
+/* What another host has contradicted, if the core has failed for that reason. Otherwise NULL. */
+const char *core_contradiction(const struct core *core);
 uint64_t core_durable(const struct core *core);
 uint64_t core_last_index(const struct core *core);
 uint64_t core_first_index(const struct core *core); /* lowest in memory */

@@ -63,8 +63,10 @@ static void give_append(struct core *core, struct core_event *ev, struct raft_me
             a->leader_commit > core->heard_commit ? a->leader_commit : core->heard_commit;
     }
     struct raft_event re = {.type = RAFT_RECEIVE, .receive.message = rm};
-    if ((a->n_entries && !batch) || core_step(core, &re, step) != 0) {
-        core_fail(core, TSR_ECORRUPT, "an append contradicts what is committed here");
+    if (a->n_entries && !batch) {
+        core_fail(core, TSR_ENOMEM, "append");
+    } else if (core_step(core, &re, step) != 0) {
+        core_contradict(core, "an append contradicts what is committed here");
     } else if (step->took_entries) {
         raft_free(batch);
     }
@@ -113,7 +115,7 @@ static bool message_to_raft(struct core *core, struct core_event *ev, struct raf
         rm->type = RAFT_APPEND_ENTRIES;
         rm->append_entries.term = m->append.term;
         if (guard_second_leader(r, rm)) {
-            core_fail(core, TSR_ECORRUPT, "two leaders in one term"); /* R3 */
+            core_contradict(core, "two leaders in one term"); /* R3 */
         } else {
             give_append(core, ev, rm, step);
         }
@@ -309,7 +311,7 @@ static void give_install(struct core *core, struct core_event *ev)
     is->last_term = ev->marker.term;
     is->conf_index = ev->marker.conf_index;
     if (guard_second_leader(&core->raft, &rm)) {
-        core_fail(core, TSR_ECORRUPT, "two leaders in one term"); /* R3 */
+        core_contradict(core, "two leaders in one term"); /* R3 */
         return;
     }
     struct core_step step = {.stale = ev->term < raft_current_term(&core->raft)};

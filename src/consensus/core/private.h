@@ -46,7 +46,8 @@ struct core {
     char *address;
     uint64_t now_ms;
     int failed;
-    bool running; /* the event loop is running, and libraft is not re-entrant */
+    const char *contradiction; /* see core_contradiction */
+    bool running;              /* the event loop is running, and libraft is not re-entrant */
 
     struct entries log;
     struct conf_entry confs[MEMBERS_MAX * 4]; /* oldest first; see conf_push */
@@ -119,6 +120,8 @@ int core_events(struct core *core, uint64_t now_ms);
 
 /* core/step.c: core_step returns libraft's code, and the caller knows what a refusal means. */
 int core_fail(struct core *core, int code, const char *what);
+/* Fails with TSR_ECORRUPT, because another host's log belongs to another history. */
+void core_contradict(struct core *core, const char *what);
 int core_step(struct core *core, struct raft_event *ev, struct core_step *step);
 void core_settle_commit(struct core *core);
 

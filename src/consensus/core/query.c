@@ -8,6 +8,11 @@ bool core_vote_wanted(const struct core *core, uint64_t *term_out, uint64_t *vot
     return core->vote_wanted && core->failed == 0;
 }
 
+const char *core_contradiction(const struct core *core)
+{
+    return core->contradiction;
+}
+
 bool core_blocked(const struct core *core)
 {
     return core->vote_wanted;

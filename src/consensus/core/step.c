@@ -15,6 +15,12 @@ int core_fail(struct core *core, int code, const char *what)
     return core->failed;
 }
 
+void core_contradict(struct core *core, const char *what)
+{
+    core->contradiction = core->failed == 0 ? what : core->contradiction;
+    core_fail(core, TSR_ECORRUPT, what);
+}
+
 /* --- one step --------------------------------------------------------------------------------- */
 
 static void take_vote(struct core *core)
@@ -29,7 +35,7 @@ static void take_vote(struct core *core)
 static void take_truncation(struct core *core, uint64_t index)
 {
     if (index <= core->commit) {
-        core_fail(core, TSR_ECORRUPT, "a committed entry would be replaced");
+        core_contradict(core, "a committed entry would be replaced");
         return;
     }
     entries_truncate(&core->log, index);

@@ -6,11 +6,10 @@ import { Failure, inPageWords } from './failure.js';
 import { FORMATS } from './fields.js';
 import { inspect } from './file.js';
 import { nameOf, readQuota } from './list.js';
-import { markOf } from './marks.js';
-import { namesakeFields, replacedBy, withReplacement } from './namesakes.js';
+import { asksForFirmware, namesakeFields, replacedBy, withReplacement } from './namesakes.js';
 import { mayBe } from './rights.js';
 import { health } from './status.js';
-import { html, labelled, note, nothing, options, say, update } from './ui.js';
+import { html, labelled, note, nothing, options, problem, say, update } from './ui.js';
 import { ONE_DISK, asOva, isDescriptor, recordOf } from './unpack.js';
 import { correctImport, importOf, startImport, startUpload, unfinishedWith } from './upload.js';
 import { bytes } from './words.js';
@@ -105,13 +104,14 @@ export const visibilityField = (form) =>
 function common(form, formats) {
   const unset = ['', form.unpack ? 'As the OVA says, if any' : 'Not specified'];
   const mayBeExport = form.unpack && !ONE_DISK.test(form.file?.name ?? fileNameOf(form.address));
+  const firmware = labelled('Firmware', select(form, 'firmware', [unset, ['bios', 'BIOS'], ['uefi', 'UEFI']]));
   return html`${nameField(form)}${form.retries ? nothing : namesakeFields(form, guestOf(form), mayBeExport)}
     <div class="row">
       ${labelled('Format', select(form, 'format', formats), form.hint?.(form))}
       ${replacedBy(form) ? nothing : visibilityField(form)}
     </div>
     <div class="row">
-      ${labelled('Firmware', select(form, 'firmware', [unset, ['bios', 'BIOS'], ['uefi', 'UEFI']]))}
+      ${asksForFirmware(form, guestOf(form)) ? nothing : firmware}
       ${labelled('Operating system', select(form, 'system', [unset, ...Object.entries(SYSTEMS)]))}
     </div>`;
 }
@@ -128,6 +128,13 @@ const diskField = (form) =>
     @input=${(e) => (form.disk = e.target.value)} />`,
     'Its file name or its number; 1 boots',
   );
+
+/** `also` is what else a click sets in the form. */
+function unpackField(form, also) {
+  const tick = (event) => (Object.assign(form, { unpack: event.target.checked }, also), update());
+  return html`<label class="tick"><input name="unpack" type="checkbox" .checked=${form.unpack} @change=${tick} />
+    Unpack a compressed file or an archive</label>`;
+}
 
 function diskChoice(form) {
   const offers = replacedBy(form) ? [['all', 'Ask me, because a version has one disk'], ...DISKS.slice(1)] : DISKS;
@@ -197,48 +204,53 @@ function fileOf(files) {
   return files[0];
 }
 
+/** Why the file is not stored unless the user chooses a format, and what to do instead. */
+function refusalOf({ data_is, packed, unpackable }, mayUnpack) {
+  const advice = [
+    mayUnpack && 'Tick “Unpack” to get the disk that is in it.',
+    unpackable && 'Use “tessera image upload --unpack”, because the setting import_methods lacks glance-direct.',
+    packed && 'Decompress or extract it first, and choose the disk that comes out.',
+    'Choose the image of a disk.',
+  ].find(Boolean);
+  const help = `${advice} If you want these very bytes, choose a format.`;
+  return new Failure(`This file is ${data_is}, and a VM cannot start from it.`, { help });
+}
+
+const hostsUnpack = async () =>
+  (await call('GET', '/v2/info/import'))['import-methods'].value.includes('glance-direct');
+
+/** The choices with which an upload starts over. The format is not among them, because it belongs to the file. */
+function choicesAgain({ fields, disk, allDisks, moreDisks }) {
+  const namesOneDisk = disk && !moreDisks?.length;
+  return formOf(fields, namesOneDisk ? { disk, allDisks } : { allDisks: true });
+}
+
 /** What the form takes over from the file. Throws why it cannot be uploaded. */
 async function examine(form, file) {
-  if (!file.size) {
-    throw new Failure('This file is empty.', { help: 'Choose another one.' });
-  }
-  const [found, mark] = (await optional(Promise.all([inspect(file), markOf(file)]))) ?? [];
-  if (!found) {
-    throw new Failure('The file cannot be read.', { help: 'Check who may read it, or choose another one.' });
-  }
-  const unpack = isDescriptor(file) || found.other?.kind === 'unpackable';
-  if (found.other && !unpack) {
-    throw new Failure(`This file is ${found.other.name}, and a VM cannot start from it.`, {
-      help:
-        found.other.kind === 'packed'
-          ? 'Decompress or extract it first, and choose the disk that comes out.'
-          : 'Choose the image of a disk.',
-    });
-  }
-  if (unpack && !(await call('GET', '/v2/info/import'))['import-methods'].value.includes('glance-direct')) {
-    throw new Failure('The hosts cannot unpack this file, because the setting import_methods lacks glance-direct.', {
-      help: 'Use “tessera image upload --unpack”.',
-    });
-  }
+  const found = await inspect(file);
+  const mayUnpack = !!found.unpackable && (await hostsUnpack());
+  const noDisk = found.data_is && refusalOf(found, mayUnpack);
   await Promise.race([form.offer, pause(2000)]);
-  if (!unpack && !offered.includes(found.format)) {
+  if (!noDisk && !offered.includes(found.format)) {
     throw new Failure(`This file is ${found.format}, and the library takes no new images of that format.`, {
       help: offered.length ? `Convert it to ${offered.join(' or ')}.` : '',
     });
   }
   const room = await Promise.race([form.room, pause(2000).then(() => null)]);
-  const [earlier] = unfinishedWith(mark);
-  if (room !== null && file.size > room && !unpack && !earlier) {
+  const earlier = unfinishedWith(found.mark).find((job) => job === (form.restarts ?? job));
+  if (room !== null && file.size > room && !noDisk && !earlier && !form.restarts) {
     throw new Failure(`The project may store ${bytes(room)} more, and this file has ${bytes(file.size)}.`, {
       help: 'Delete images that nobody needs, or ask for a higher quota.',
     });
   }
-  const format = unpack ? '' : (earlier?.fields.disk_format ?? found.format);
-  const chosen = earlier ? formOf(earlier.fields, earlier) : { name: plainName(file.name) };
-  return { file, mark, earlier, unpack, format, found: found.format, sure: found.sure, ...chosen };
+  const unpack = mayUnpack && (!earlier || !!earlier.disk);
+  const format = earlier && !earlier.disk ? earlier.fields.disk_format : noDisk ? '' : found.format;
+  const fresh = form.restarts ? choicesAgain(form.restarts) : { name: plainName(file.name) };
+  const chosen = earlier ? formOf(earlier.fields, earlier) : fresh;
+  return { file, found, earlier, mayUnpack, noDisk, unpack, format, ...chosen };
 }
 
-/** Another file starts the form anew, except for the visibility. */
+/** Another file starts the form anew, except for the visibility and the choices of an upload that starts over. */
 async function take(form, files) {
   Object.assign(form, blank(), { file: null, files, lookup: null, earlier: null, visibility: form.visibility });
   update();
@@ -251,14 +263,23 @@ async function take(form, files) {
   }
 }
 
-function hint(form) {
-  if (form.unpack) {
-    return 'The hosts unpack the file';
+function hint({ unpack, format, found }) {
+  if (unpack || found.data_is) {
+    return unpack ? 'The hosts unpack the file' : `The file itself is ${found.data_is}`;
   }
-  if (form.format !== form.found) {
-    return `The file itself is ${form.found === 'raw' ? 'in no such format' : form.found}`;
+  if (format !== found.format) {
+    return `The file itself is ${found.format === 'raw' ? 'in no such format' : found.format}`;
   }
-  return form.sure ? 'Read from the file' : 'Nothing in the file shows that it is a disk';
+  return found.sure ? 'Read from the file' : 'Nothing in the file shows that it is a disk';
+}
+
+const isRefused = (form) => form.noDisk && !form.unpack && !form.format;
+
+function fileFields(form) {
+  const continues = 'This file has an unfinished upload. With the choices below, that one continues.';
+  const formats = form.unpack ? [DETECT] : [...(form.noDisk ? [['', 'Choose']] : []), ...choices(offered)];
+  return html`${form.earlier ? note(continues) : nothing}${isRefused(form) ? problem(form.noDisk) : nothing}
+    ${common(form, formats)}${form.mayUnpack ? unpackField(form, { format: '' }) : nothing}${diskChoice(form)}`;
 }
 
 function refusesNow() {
@@ -268,8 +289,13 @@ function refusesNow() {
   return why ? note(`The library takes no images now, as ${why}. Try again when that is over.`) : nothing;
 }
 
-export function openUpload(files = []) {
-  const form = { ...blank(), file: null, hint, ready: () => !!form.file };
+/** `restarts` is a job that has failed. The new upload has its choices, and takes its place. */
+export function openUpload(files = [], restarts = null) {
+  if (!isSecureContext) {
+    const help = 'Over plain HTTP, the browser does not let the page check a file. Open the page with https://.';
+    throw new Failure('Uploads need HTTPS.', { help });
+  }
+  const form = { ...blank(), file: null, restarts, hint, ready: () => !!form.file && !isRefused(form) };
   // Before a file is chosen, the dialog says whether the library takes images at all.
   form.room = roomLeft().catch((error) => ((form.error ??= error), update(), null));
   const over = (event, on) => {
@@ -287,20 +313,19 @@ export function openUpload(files = []) {
     'Drop an image file here, or choose one. An OVA works too, and so do the files of an exported folder.';
   const chosen = () => html`<b>${form.files.map((f) => f.name).join(', ')}</b>
     <span class="mut">${bytes(form.file.size)}</span>`;
-  const continues = 'This file has an unfinished upload. With the choices below, that one continues.';
-  const fields = () => html`${form.earlier ? note(continues) : nothing}
-    ${common(form, form.unpack ? [DETECT] : choices(offered))}${diskChoice(form)}`;
-  const text = () => html`${refusesNow()}
+  const instead = () => html`<p>This takes the place of the upload of <b dir="auto">${restarts.fields.name}</b>.
+    What that one has sent is deleted, unless the file and the choices stay the same.</p>`;
+  const text = () => html`${refusesNow()}${restarts ? instead() : nothing}
     <div class="drop" @dragover=${(e) => over(e, true)} @dragleave=${(e) => over(e, false)} @drop=${drop}>
       ${form.file ? chosen() : html`<span>${invitation}</span>`}
       <input type="file" multiple aria-label="Image file"
         @change=${(e) => e.target.files[0] && take(form, [...e.target.files])} />
     </div>
-    ${form.file ? fields() : nothing}`;
+    ${form.file ? fileFields(form) : nothing}`;
   openForm('Upload image', form, text, 'Upload', async (signal) => {
     const wanted = await wantedOf(form);
     throwIfStopped(signal);
-    startUpload(form.file, form.mark, wanted);
+    await startUpload(form.file, form.found.mark, wanted, restarts);
   });
   if (files.length) {
     take(form, files);
@@ -336,13 +361,10 @@ const urlField = (form, hint) =>
 function urlFields(form, formats, hint) {
   const checksum = html`<input name="checksum" spellcheck="false" autocomplete="off" placeholder="Optional"
     .value=${form.checksum} @input=${(e) => (form.checksum = e.target.value)} />`;
-  const unpack = (event) => (Object.assign(form, { unpack: event.target.checked, decided: true }), update());
   const which = 'The SHA-256 or SHA-512 of the published file, or the URL of a list such as SHA256SUMS';
   return html`${urlField(form, hint)}${common(form, [DETECT, ...choices(formats)])}
     ${labelled('Checksum', checksum, which)}
-    <label class="tick"><input name="unpack" type="checkbox" .checked=${form.unpack} @change=${unpack} />
-      Unpack a compressed file or an archive</label>
-    ${diskChoice(form)}`;
+    ${unpackField(form, { decided: true })}${diskChoice(form)}`;
 }
 
 export function openUrl() {

@@ -201,9 +201,8 @@ async function follow(job, id) {
     }
     const task = image.status === 'importing' ? null : await optional(lastTask(id));
     if (task?.status === 'failure') {
-      const help = job.method ? 'Correct it, and try again.' : '';
-      const otherDisk = !job.step && recordOf(image).reason === 'disk_choice';
-      throw Object.assign(new Failure(task.message || 'The import failed.', { help }), { image, otherDisk });
+      const otherDisk = recordOf(image).reason === 'disk_choice';
+      throw Object.assign(new Failure(task.message || 'The import failed.'), { image, otherDisk });
     }
     if (task === undefined && image.os_glance_failed_import) {
       throw Object.assign(new Failure('The import failed, and the hosts no longer know why.'), { image });
@@ -283,20 +282,13 @@ async function isTakenOver(job, first) {
   return known.run !== job.run;
 }
 
-const mixed = (message, help) => Object.assign(new Failure(message, { help }), { onlyAnew: true });
-
 async function importFurther(job, first, { disk, fields }) {
   const { sha256 } = recordOf(first);
-  if (job.method && !sha256 && !job.method.checksum) {
-    throw mixed(
-      'A host before 2.1 has imported the first disk, and has not recorded from which build.',
-      'Start over when all hosts are upgraded, or import the URL with its checksum.',
-    );
-  }
   const wanted = { disk, first, fields: { ...fields, disk_format: job.fields.disk_format } };
   const image = await (job.method ? importFromUrl : importFromFile)(job, disk, wanted);
   if (sha256 && (recordOf(image).sha256 ?? sha256) !== sha256) {
-    throw mixed(`Somebody has imported another archive into ${image.name}, so the disks may be of two builds.`);
+    const message = `Somebody has imported another archive into ${image.name}, so the disks may be of two builds.`;
+    throw Object.assign(new Failure(message), { onlyAnew: true });
   }
   return image;
 }
@@ -306,7 +298,7 @@ export async function finish(job) {
   if (!job.disk && !job.method) {
     return [await sendPlain(job)];
   }
-  job.step = '';
+  Object.assign(job, { step: '', further: null });
   if (!job.method && job.shared === undefined) {
     await chooseWay(job);
   }
@@ -314,7 +306,7 @@ export async function finish(job) {
   job.takenOver = await isTakenOver(job, images[0]);
   const others = job.takenOver ? [] : furtherDisks(images[0], job);
   for (const [n, other] of others.entries()) {
-    job.step = `disk ${n + 2} of ${others.length + 1}`;
+    Object.assign(job, { step: `disk ${n + 2} of ${others.length + 1}`, further: other.disk });
     update();
     images.push(await importFurther(job, images[0], other));
   }

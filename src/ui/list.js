@@ -75,10 +75,14 @@ export function conditionOf(image) {
 /** The IDs of the images that have this fault, in any list. */
 export const withFault = (fault) => [...faults.keys()].filter((id) => faults.get(id) === fault);
 
+/** What the hosts can unpack, as they name it. An import without “Unpack” stores such data as it is. */
+const UNPACKABLE = /^(packed with (gzip|xz|zstd|bzip2)|an OVA|a (tar|zip) archive)$/;
+
 /** Why a guest will probably not start from the image's data, in a few words; or nothing. */
 export function flawOf(image) {
   if (image.tessera_missing_bytes > 0) return 'Its end is missing';
-  if (image.tessera_data_is) return `Not a raw disk: the data is ${image.tessera_data_is}`;
+  const advice = UNPACKABLE.test(image.tessera_data_is) ? '. Add it again with “Unpack”' : '';
+  if (image.tessera_data_is) return `Not a raw disk: the data is ${image.tessera_data_is}${advice}`;
   return image.tessera_unbootable && `May not boot: ${inPageWords(`${image.tessera_unbootable}`)}`;
 }
 

@@ -2,14 +2,16 @@
 import { call } from './api.js';
 import { Failure, unlessGone } from './failure.js';
 import { openness } from './history.js';
-import { hasData, kindOf, readImages } from './list.js';
+import { hasData, kindOf, readImages, readNamed } from './list.js';
 import { isDescribed, unstatedSettings } from './machine.js';
 import { may, mayBe } from './rights.js';
 import { isAdmin, session } from './session.js';
 import { html, labelled, note, nothing, notify, options, update } from './ui.js';
+import { furtherDisks, recordOf } from './unpack.js';
+import { imageIdsOf } from './upload.js';
 import { switchTo } from './versions.js';
 import { count } from './words.js';
-import { optional, pause } from './work.js';
+import { each, optional, pause } from './work.js';
 
 const TYPING = 250; // ms after the last key
 
@@ -21,19 +23,24 @@ async function readNamesakes(name) {
   return items.filter((image) => isOwn(image) || image.visibility === 'public' || !isAdmin());
 }
 
-/** Looks the form's name up, unless that is under way or done. The image of an upload that goes on does not count. */
+/** An upload that goes on keeps its images, and one that starts over deletes those that have no data. */
+const isTakenCareOf = ({ earlier, restarts }, image) =>
+  [earlier, !hasData(image) && restarts].some((job) => job && imageIdsOf(job).includes(image.id));
+
+/** Looks the form's name up, unless that is under way or done. */
 function lookUp(form) {
   const name = form.name.trim();
   if (form.lookup?.name !== name) {
     const lookup = { name, found: [] };
-    const earlier = form.earlier?.replaces && form.earlier.fields.name === name && form.earlier.fields;
+    const job = form.earlier ?? form.restarts;
+    const earlier = job?.replaces && job.fields.name === name && job.fields;
     Object.assign(form, { lookup, replaces: !!earlier, machine: {}, earlierFields: earlier || {} });
     lookup.done = pause(TYPING).then(async () => {
       lookup.found = name && form.lookup === lookup ? await optional(readNamesakes(name), []) : [];
       update();
     });
   }
-  return form.lookup.found.filter(({ id }) => id !== form.earlier?.image);
+  return form.lookup.found.filter((image) => !isTakenCareOf(form, image));
 }
 
 function replaceable(form) {
@@ -44,9 +51,19 @@ function replaceable(form) {
 /** The version that the user has chosen to replace, or nothing. */
 export const replacedBy = (form) => (form.replaces ? replaceable(form) : undefined);
 
-const secondMatch = (form) =>
-  `${count(lookUp(form).length, 'listed image')} ${lookUp(form).length === 1 ? 'has' : 'have'} the name ` +
-  `“${form.lookup.name}” already. With a second match, servers and scripts can no longer use that name.`;
+export const asksForFirmware = (form, stated) =>
+  !!replacedBy(form) && unstatedSettings(replacedBy(form), stated).some(({ key }) => key === 'hw_firmware_type');
+
+function secondMatch(form) {
+  const found = lookUp(form);
+  const empty = found.filter((image) => !hasData(image)).length;
+  const which = found.length === 1 ? 'It has' : `${empty} of them ${empty === 1 ? 'has' : 'have'}`;
+  return (
+    `${count(found.length, 'listed image')} ${found.length === 1 ? 'has' : 'have'} the name “${form.lookup.name}” ` +
+    `already. ${empty ? `${which} no data, as after a failed import or during an unfinished upload. ` : ''}` +
+    'With a second match, servers and scripts can no longer use that name.'
+  );
+}
 
 /** A file that the hosts unpack may turn out to be an export, which describes its machine. */
 function settingField(form, { label, key, value, usual }, mayBeExport) {
@@ -89,7 +106,7 @@ const closedVisibility = ({ visibility }) => (openness(visibility) > openness('s
 /** {fields, replaces} of the job. A new version stays hidden and closed until its switch. */
 export async function withReplacement(form, fields) {
   lookUp(form);
-  await Promise.race([form.lookup.done, pause(2000)]);
+  await (form.replaces ? form.lookup.done : Promise.race([form.lookup.done, pause(2000)]));
   if (lookUp(form).length && !form.lookup.shown) {
     notify(secondMatch(form)); // the user was quicker than the warning
   }
@@ -98,6 +115,20 @@ export async function withReplacement(form, fields) {
   return listed
     ? { fields: { ...machine, ...fields, visibility: closedVisibility(listed), os_hidden: true }, replaces: listed.id }
     : { fields };
+}
+
+/** A version has one disk, so a switch leaves the images of the former version's further disks as they are. */
+async function warnOfFormerDisks(former, image) {
+  const read = ({ fields }) => optional(readNamed({ name: fields.name, owner: former.owner }, false), []);
+  const isOfThisBuild = (disk) => recordOf(disk).sha256 && recordOf(disk).sha256 === recordOf(image).sha256;
+  const disks = (await each(furtherDisks(former, { allDisks: true }), read)).flat();
+  const names = [...new Set(disks.filter((disk) => !isOfThisBuild(disk)).map(({ name }) => name))];
+  if (names.length) {
+    notify(
+      `The previous version of ${former.name} has further disks, which stay listed: ${names.join(', ')}. ` +
+        'Replace them too if servers need the disks of one build.',
+    );
+  }
 }
 
 /** Lists the image in the place of the version with that ID, with the visibility which that one has by now. */
@@ -114,4 +145,5 @@ export async function replaceWith(image, id) {
     });
   }
   await switchTo(image, { from: id, visibility: listed.visibility });
+  await warnOfFormerDisks(listed, image);
 }

@@ -96,7 +96,7 @@ function put(job, n, route, { body, parts }) {
 }
 
 /** A failure after which only a new upload helps. */
-const spoilt = (text = 'The file changed while it was sent, or it cannot be read any more.') => Object.assign(new Failure(text, { help: 'Choose the file again to start over.' }), { changed: true });
+const spoilt = (text = 'The file changed while it was sent, or it cannot be read any more.') => Object.assign(new Failure(text, { help: 'Start over, and choose the file again.' }), { changed: true });
 
 const read = async (blob) => (await optional(blob.arrayBuffer())) ?? Promise.reject(spoilt());
 

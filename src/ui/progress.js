@@ -10,7 +10,6 @@ import { health } from './status.js';
 import { html, labelled, note, nothing, problem } from './ui.js';
 import {
   chooseAgain, chooseDisks, closeJob, continueWith, dropJob, imagesOf, importAnew, jobs, outcomeOf, pauseJob, resumeJob,
-  startOver,
 } from './upload.js';
 import { bytes, of, span } from './words.js';
 
@@ -108,19 +107,17 @@ const tooSlow = (job) =>
     { help: 'The page keeps trying. Use a faster line, or ask an administrator to raise that limit.' },
   );
 
-const fileField = (job, take) =>
+const fileField = (job) =>
   html`<input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} ?disabled=${job.comparing}
-    @change=${({ target: { files } }) => files[0] && attempt(() => take(job, [...files]))} />`;
+    @change=${({ target: { files } }) => files[0] && attempt(() => chooseAgain(job, [...files]))} />`;
 
 /** Other refusals, as for lack of room, may pass, and what was sent is then still of use. */
-const isAboutTheFile = ({ status }) => [400, 415].includes(status);
-
-const refusedCard = (job) => html`${problem(job.refusal)}
-  <p>The hosts have refused this upload. Choose a file to start over.</p>${fileField(job, startOver)}`;
+const isAboutTheFile = ({ status, changed }) => changed || [400, 415].includes(status);
 
 function brokenCard(job) {
-  if (job.refusal && !job.error && isAboutTheFile(job.refusal)) {
-    return refusedCard(job);
+  // An image's record tells of a refusal without its status. Then, too, the same file may be of no use.
+  if (job.refusal && (!job.refusal.status || isAboutTheFile(job.refusal))) {
+    return problem(job.refusal);
   }
   const what = job.upload ? 'What was sent is kept for a day; choose' : 'Choose';
   const file = `the same file again (${job.mark.name})`;
@@ -128,7 +125,7 @@ function brokenCard(job) {
   return html`${problem(job.error ?? job.refusal)}
     <p>This upload ${job.refusal ? 'has failed' : 'was interrupted'}. ${what} ${file},
       ${job.disk ? 'or the same files of a folder, ' : ''}and it goes on.</p>
-    ${fileField(job, chooseAgain)} <span role="status">${job.comparing ? 'Comparing it with what was sent' : ''}</span>
+    ${fileField(job)} <span role="status">${job.comparing ? 'Comparing it with what was sent' : ''}</span>
     ${
       job.doubtful
         ? note(
@@ -142,17 +139,21 @@ function brokenCard(job) {
 
 /** Without a descriptor, the hosts cannot tell which files of an archive are its disks. */
 function disksField(job) {
+  if (!job.error.otherDisk || (job.further && job.allDisks)) {
+    return nothing;
+  }
   const submit = ({ disks }) => chooseDisks(job, disks.split(',').map((name) => name.trim()).filter(Boolean));
-  const [label, pattern, example] = job.replaces
-    ? ['Disk to import, by its file name', '[^,]*[^\\s,][^,]*', 'system.qcow2']
+  const one = job.replaces || job.further;
+  const which = job.further ? `in place of ${job.further}` : 'by its file name';
+  const [label, pattern, example] = one
+    ? [`Disk to import, ${which}`, '[^,]*[^\\s,][^,]*', 'system.qcow2']
     : ['Disks to import, by their file names and with commas between them', '.*[^\\s,].*', 'system.qcow2, data.qcow2'];
   const field = html`<input name="disks" required pattern=${pattern} placeholder=${example} />`;
-  const send = submitButton(job.replaces ? 'Import it' : 'Import these', { look: 'btn' });
+  const send = submitButton(one ? 'Import it' : 'Import these', { look: 'btn' });
   return formFor(submit, [labelled(label, field), send], 'inline');
 }
 
-const failedCard = (job) => html`${problem(job.error)}${job.error.changed ? fileField(job, startOver) : nothing}
-  ${job.error.otherDisk ? disksField(job) : nothing}`;
+const failedCard = (job) => [problem(job.error), disksField(job)];
 
 const sendingCard = (job) =>
   html`${job.state === 'sending' ? problem(job.full ?? (job.lanes?.stuck && tooSlow(job))) : nothing}
@@ -161,7 +162,7 @@ const sendingCard = (job) =>
 /** An upload that waits or has failed may have been sent nearly whole, and that may still be of use. */
 function hasSomethingToLose({ state, sent, upload, error }) {
   if (state === 'failed') {
-    return upload && !error.changed && !isAboutTheFile(error);
+    return upload && !isAboutTheFile(error);
   }
   return state !== 'waiting' || sent > 0 || upload;
 }
@@ -178,7 +179,10 @@ const beforeCancel = (job) =>
 function jobButtons(job) {
   const resume = () => resumeJob(job);
   const ending = ['failed', 'broken'].includes(job.state) ? 'Give up' : 'Cancel';
-  return html`${job.state === 'failed' && !job.error.changed ? smallButton('Try again', resume) : nothing}
+  const startOver = async () => (await import('./add.js')).openUpload([], job);
+  const isRefused = job.state === 'failed' ? !job.error.elsewhere : job.refusal;
+  return html`${job.state === 'failed' && !isAboutTheFile(job.error) ? smallButton('Try again', resume) : nothing}
+    ${isRefused ? smallButton('Start over…', startOver) : nothing}
     ${job.state === 'paused' ? smallButton('Go on', resume) : nothing}
     ${job.state === 'sending' && job.at ? smallButton('Pause', () => pauseJob(job)) : nothing}
     ${button(ending, () => dropJob(job), { look: 'btn sm', asks: () => beforeCancel(job) })}`;
@@ -229,7 +233,7 @@ function importCard(job) {
     <div class="t"><b dir="auto">${job.fields.name}</b><span class="sp"></span>
       <span class="mut">${failed ? job.step && `Not imported: ${job.step}` : doing}</span>
       ${failed ? [job.error.onlyAnew ? nothing : retry, anew, dismiss] : nothing}</div>
-    ${failed ? [problem(job.error), job.error.otherDisk ? disksField(job) : nothing] : nothing}</section>`;
+    ${failed ? failedCard(job) : nothing}</section>`;
 }
 
 /** The image may have been edited since the card has appeared. */

@@ -3,9 +3,9 @@
 import { call } from './api.js';
 import { Failure, refusalIn, reworded, unlessGone } from './failure.js';
 import { publishedAt } from './history.js';
-import { flawOf, hasData, nameOf, readQuota, reread } from './list.js';
+import { flawOf, hasData, nameOf, readQuota, reread, warnOfSecondMatch } from './list.js';
 import { guardLeaving } from './login.js';
-import { compareMarks, markOf } from './marks.js';
+import { compareMarks } from './marks.js';
 import { onForget, session } from './session.js';
 import { forgetSecretUrls, storeJob, storedJobs, unstoreJob } from './stored.js';
 import { notify, say, update } from './ui.js';
@@ -111,16 +111,18 @@ async function announce([first, ...others], unlisted) {
   if (flaws.length || report || unlisted) {
     jobs.push(done);
   }
+  await each([first, ...others], warnOfSecondMatch);
   say(`${nameOf(first)} ${outcomeOf(done)}`);
 }
 
-/** Returns why the job's image has not replaced the listed version, if it was to do that. */
+/** Lets a hidden image replace the listed version, and returns why it has not. */
 async function failedSwitch(job, image) {
-  if (!job.replaces || !image.os_hidden) {
+  if (!image.os_hidden) {
     return null;
   }
   const objection = [
     publishedAt(image) && 'It has been the listed version already, and somebody has hidden it since.',
+    !job.replaces && 'It was hidden, and this page was not asked to replace the listed version with it.',
     job.takenOver && 'Its import was repeated elsewhere, so this page has not replaced the listed version.',
     job.over && 'The upload was paused before it could replace the listed version.',
   ].find(Boolean);
@@ -139,14 +141,9 @@ async function explained(error) {
   return most >= 0 && quota.usage?.uploading >= most ? reworded(error, error.message, help) : error;
 }
 
-/** Its image is gone, so the next try starts over with the same choices. */
-function startAfresh(job) {
-  Object.assign(job, { images: {}, image: null, upload: null, digest: undefined, staged: false, shared: undefined });
-  job.keep();
-}
-
+const imageDeleted = () => new Failure('Its image was deleted.', { help: 'A new try starts over.' });
 const imageOrNull = (id) => call('GET', `/v2/images/${id}`, { quiet: true }).catch(unlessGone);
-const imageIdsOf = (job) => Object.values(job.images).flatMap(({ id }) => id ?? []);
+export const imageIdsOf = (job) => Object.values(job.images).flatMap(({ id }) => id ?? []);
 
 async function noteFailure(job, error) {
   if (error.needsFile) {
@@ -158,11 +155,13 @@ async function noteFailure(job, error) {
   } else if (error.status === 404 && job.method) {
     endJob(job);
     notify(`The import of ${job.fields.name} has ended, because its image was deleted.`);
+  } else if (error.status === 404) {
+    const images = await optional(each(imageIdsOf(job), imageOrNull), []);
+    const ended = job.upload ? reworded(error, 'Somebody has ended this upload.', 'A new try starts over.') : error;
+    Object.assign(job, { error: images.includes(null) ? imageDeleted() : ended, state: 'failed' });
+    job.upload = job.disk ? job.upload : null; // the steps of a packed file find out by themselves
   } else {
     Object.assign(job, { error: await explained(error), state: 'failed' });
-    if (error.status === 404 && !job.disk) {
-      job.upload = null; // it has ended elsewhere
-    }
   }
 }
 
@@ -257,11 +256,14 @@ export const unfinishedWith = (mark) =>
 
 /**
  * `wanted` is {fields, replaces, disk, allDisks}. With a disk, the hosts unpack the file. The same file and choices
- * continue an earlier job.
+ * continue an earlier job. Otherwise the job `restarts` is given up first, which frees its name and its room.
  */
-export function startUpload(file, mark, wanted) {
+export async function startUpload(file, mark, wanted, restarts) {
   const job = newJob({ ...wanted, file, mark, size: file.size, state: 'waiting' });
   const earlier = unfinishedWith(mark).find((other) => choicesOf(other) === choicesOf(job));
+  if (restarts && restarts !== earlier) {
+    await dropJob(restarts);
+  }
   if (earlier) {
     earlier.file = file;
     resumeJob(earlier);
@@ -304,21 +306,28 @@ export async function chooseAgain(job, files) {
   update();
 }
 
-const wantedBy = ({ fields, replaces, disk, allDisks, moreDisks }) => ({ fields, replaces, disk, allDisks, moreDisks });
-
-export async function startOver(job, files) {
-  const file = await oneFileOf(files);
-  const mark = await markOf(file);
-  await dropJob(job);
-  startUpload(file, mark, wantedBy(job));
+/** Gives the image of a failed import to another disk. */
+function moveImage({ images }, from, to) {
+  const image = images[from];
+  delete images[from];
+  Object.assign(images, image && { [to]: { ...image, begun: false } });
 }
 
-/** Names the disks of an archive whose import has failed. The file is not sent again if the hosts still have it. */
-export function chooseDisks(job, [disk, ...moreDisks]) {
-  const { [job.method ? 'first' : job.disk]: first, ...others } = job.images;
-  const again = first && { [job.method ? 'first' : disk]: { ...first, begun: false } };
-  Object.assign(job, { disk, moreDisks, allDisks: false, images: { ...others, ...again } });
-  job.keep();
+/**
+ * Names the disks of an archive whose import has failed, or the one that comes in place of a further disk. The file is
+ * not sent again if the hosts still have it.
+ */
+export function chooseDisks(job, names) {
+  const corrected = (name) => (name === job.further ? names[0] : name);
+  const all = job.further ? [job.disk, ...job.moreDisks].map(corrected) : names;
+  const twice = all.find((name, n) => all.indexOf(name) < n);
+  if (twice) {
+    throw new Failure(`The disk ${twice} would be imported twice.`, { help: 'Name each disk once.' });
+  }
+  const [disk, ...moreDisks] = all;
+  const firstSlots = job.method ? ['first', 'first'] : [job.disk, disk];
+  moveImage(job, ...(job.further ? [job.further, names[0]] : firstSlots));
+  Object.assign(job, { disk, moreDisks, allDisks: false }).keep();
   return resumeJob(job);
 }
 
@@ -366,7 +375,8 @@ export async function importAnew(job, remove, signal) {
   await remove();
   endJob(job);
   await reread(imageIdsOf(job));
-  await startImport({ ...wantedBy(job), method: job.method }, signal);
+  const { fields, method, replaces, disk, allDisks, moreDisks } = job;
+  await startImport({ fields, method, replaces, disk, allDisks, moreDisks }, signal);
 }
 
 /** Imports into the image of a failed import again. `wanted` is {method, fields, disk, allDisks}. */
@@ -390,12 +400,14 @@ export async function correctImport(image, { method, fields, disk, allDisks }, s
 
 /** Why the hosts have refused what the job has sent, or nothing. After a reload, only they know it. */
 async function readRefusal({ upload, image }) {
-  if (upload) {
-    const found = await call('GET', `/v1/uploads/${upload}`, { quiet: true }).catch(unlessGone);
-    return found?.state === 'failed' && refusalIn(found);
+  const read = (path) => call('GET', path, { quiet: true }).catch(unlessGone);
+  const found = upload && (await read(`/v1/uploads/${upload}`));
+  if (found?.state === 'failed') {
+    return refusalIn(found);
   }
-  const about = image && (await call('GET', `/v1/images/${image}/about`, { quiet: true }).catch(unlessGone));
-  return about?.import_failure && new Failure(about.import_failure);
+  const about = image && (await read(`/v1/images/${image}/about`));
+  const why = about?.upload_failure ?? (!upload && about?.import_failure);
+  return why && new Failure(why);
 }
 
 /** A job that rests must not promise to go on if its images were deleted, or completed by somebody else. */
@@ -406,11 +418,8 @@ async function checkResting(job) {
     return;
   }
   if (!images.some(Boolean) && job.file) {
-    startAfresh(job);
-    Object.assign(job, {
-      state: 'failed',
-      error: new Failure('Its image was deleted.', { help: 'A new try starts over.' }),
-    });
+    const afresh = { images: {}, image: null, upload: null, digest: undefined, staged: false, shared: undefined };
+    Object.assign(job, afresh, { state: 'failed', error: imageDeleted() }).keep();
   } else if (!images.some(Boolean)) {
     endJob(job);
     notify(

@@ -10,6 +10,7 @@
 #include "api/face.h"
 #include "api/ui/about.h"
 #include "api/ui/faults.h"
+#include "api/ui/file_head.h"
 #include "api/ui/properties.h"
 #include "api/ui/relay.h"
 #include "tessera/base/id.h"
@@ -84,5 +85,6 @@ const struct api_route api_rights_routes[] = {
     {HTTP_METHOD_GET, "/v1/image-faults", faults_list, API_READ | API_NO_BODY},
     {HTTP_METHOD_GET, "/v1/project-names", relay_project_names, API_READ | API_NO_BODY},
     {HTTP_METHOD_POST, "/v1/properties/check", properties_check, API_JSON},
+    {HTTP_METHOD_POST, "/v1/uploads/inspect", file_head_inspect, API_JSON},
     {0},
 };

@@ -1,5 +1,6 @@
 // The forms with which a file is uploaded, or a URL is imported.
 import { call, lastTask, lost, patch } from './api.js';
+import { correctImport, importOf, startImport, startUpload, unfinishedWith } from './begin.js';
 import { checksumFor, fileNameOf } from './checksum.js';
 import { ask } from './dialog.js';
 import { Failure, inPageWords } from './failure.js';
@@ -11,7 +12,6 @@ import { mayBe } from './rights.js';
 import { health } from './status.js';
 import { html, labelled, note, nothing, options, problem, say, update } from './ui.js';
 import { ONE_DISK, asOva, isDescriptor, recordOf } from './unpack.js';
-import { correctImport, importOf, startImport, startUpload, unfinishedWith } from './upload.js';
 import { bytes } from './words.js';
 import { optional, pause, throwIfStopped } from './work.js';
 

@@ -9,10 +9,11 @@ import { arrived } from './list.js';
 import { enter, logOut, revokeEnding } from './login.js';
 import { askAgain, loginCard, logoutNotice } from './loginform.js';
 import { followAddress, linkTo, onPlace, place, replacePlace } from './place.js';
+import { reviewJobs } from './resting.js';
 import { ended, isAdmin, onChange, onForget, session } from './session.js';
 import { health, refreshHealth, trouble } from './status.js';
 import { html, mount, note, nothing, notifications, problem, update } from './ui.js';
-import { jobs, reloadPage, reviewJobs } from './upload.js';
+import { jobs, reloadPage } from './upload.js';
 import { cap, count, span } from './words.js';
 import { every, optional, pause } from './work.js';
 
@@ -36,8 +37,8 @@ const loadAll = () =>
     import('./credentials.js'),
     import('./deletion.js'),
     import('./editor.js'),
-    import('./export.js'),
     import('./image.js'),
+    import('./outcome.js'),
     import('./share.js'),
     import('./storage.js'),
     import('./versions.js'),

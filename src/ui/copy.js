@@ -1,13 +1,13 @@
 // A copy of an image inside the cluster: a record like the original's, into which the hosts import its data.
 import { nameField, visibilityField } from './add.js';
 import { call } from './api.js';
+import { startImport } from './begin.js';
 import { ask } from './dialog.js';
 import { copiedProperties } from './fields.js';
 import { nameOf, warnOfSecondMatch } from './list.js';
 import { whichVersion } from './preview.js';
 import { session } from './session.js';
 import { html, note, nothing, notify } from './ui.js';
-import { startImport } from './upload.js';
 import { each } from './work.js';
 
 const isForbidden = (image) =>

@@ -8,12 +8,13 @@ import { previewOf } from './preview.js';
 import { PREVIEWED, asShown } from './shown.js';
 import { health } from './status.js';
 import { html, labelled, note, nothing, problem } from './ui.js';
-import {
-  chooseAgain, chooseDisks, closeJob, continueWith, dropJob, imagesOf, importAnew, jobs, outcomeOf, pauseJob, resumeJob,
-} from './upload.js';
+import { closeJob, dropJob, imagesOf, jobs, pauseJob, resumeJob } from './upload.js';
 import { bytes, of, span } from './words.js';
 
 const TILES = 120;
+
+/** Calls a function of begin.js, which the first screen does not need. */
+const correcting = (name) => async (...args) => (await import('./begin.js'))[name](...args);
 
 function rateOf(job) {
   const { answer, reason } = health.service?.upload ?? {};
@@ -109,7 +110,7 @@ const tooSlow = (job) =>
 
 const fileField = (job) =>
   html`<input type="file" aria-label=${`File of ${job.fields.name}`} ?multiple=${job.disk} ?disabled=${job.comparing}
-    @change=${({ target: { files } }) => files[0] && attempt(() => chooseAgain(job, [...files]))} />`;
+    @change=${({ target: { files } }) => files[0] && attempt(() => correcting('chooseAgain')(job, [...files]))} />`;
 
 /** Other refusals, as for lack of room, may pass, and what was sent is then still of use. */
 const isAboutTheFile = ({ status, changed }) => changed || [400, 415].includes(status);
@@ -131,7 +132,7 @@ function brokenCard(job) {
         ? note(
             doubt,
             '',
-            smallButton('It is the same', () => continueWith(job, job.doubtful)),
+            smallButton('It is the same', () => correcting('continueWith')(job, job.doubtful)),
           )
         : nothing
     }`;
@@ -142,7 +143,8 @@ function disksField(job) {
   if (!job.error.otherDisk || (job.further && job.allDisks)) {
     return nothing;
   }
-  const submit = ({ disks }) => chooseDisks(job, disks.split(',').map((name) => name.trim()).filter(Boolean));
+  const submit = ({ disks }) =>
+    correcting('chooseDisks')(job, disks.split(',').map((name) => name.trim()).filter(Boolean));
   const one = job.replaces || job.further;
   const which = job.further ? `in place of ${job.further}` : 'by its file name';
   const [label, pattern, example] = one
@@ -199,7 +201,7 @@ const uploadCard = (job) => html`<section class="card up" aria-label=${`Upload o
 
 /** An archive that was replaced cannot be finished, so the disks of the former build must go. */
 async function askToImportAnew(job) {
-  const images = await imagesOf(job);
+  const images = (await imagesOf(job)).filter(Boolean);
   const remove = async (signal) => {
     for (const image of [...images].reverse()) {
       const request = (headers) => call('DELETE', `/v2/images/${image.id}`, { headers, signal });
@@ -212,7 +214,7 @@ async function askToImportAnew(job) {
       ${previewOf(images)}`,
     yes: 'Delete and start over',
     bad: true,
-    run: (values, signal) => importAnew(job, () => remove(signal), signal),
+    run: (values, signal) => correcting('importAnew')(job, () => remove(signal), signal),
   });
 }
 
@@ -241,7 +243,7 @@ const makeCurrentFrom = async (job) =>
   perform(ACTIONS.replace, await call('GET', `/v2/images/${job.made.id}`), () => closeJob(job));
 
 const doneCard = (job) => html`<section class="card done" aria-label=${`Import of ${job.fields.name}`}>
-  <div class="marked"><b dir="auto">${job.fields.name}</b> ${outcomeOf(job)}<span class="sp"></span>
+  <div class="marked"><b dir="auto">${job.fields.name}</b> ${job.outcome}<span class="sp"></span>
     ${job.unlisted ? smallButton(ACTIONS.replace.label, () => makeCurrentFrom(job)) : nothing}
     ${smallButton('Close', () => closeJob(job))}</div>
   ${problem(job.unlisted)}${job.flaws.map((flaw) => note(`${flaw}.`))}${job.report || nothing}</section>`;

@@ -2,6 +2,8 @@
 import hashlib
 import json
 import os
+import pathlib
+import subprocess
 import threading
 
 import lib
@@ -85,3 +87,33 @@ def upload_ova(url, user, password, path, name, project=None, seconds=300):
         report = finish_ova(page, name, seconds)
         page.wait("!document.querySelector('.up')", seconds)  # the other disks
         return report
+
+
+def file_with(me, name, data):
+    path = pathlib.Path(me.cluster.dir, name)
+    path.write_bytes(data)
+    return str(path)
+
+
+def overlay(folder):
+    """A qcow2 with a backing file, which the hosts refuse as soon as they see its first piece."""
+    path = pathlib.Path(folder, "overlay")
+    options = ["-q", "-f", "qcow2", "-u", "-b", "base.qcow2", "-F", "qcow2"]
+    subprocess.run(["qemu-img", "create", *options, path, "1M"], check=True)
+    return path.read_bytes()
+
+
+def upload_card(name):
+    return f".up[aria-label=\"Upload of {name}\"]"
+
+
+def start_over(me, name, path):
+    """Gives another file to a refused upload, in whichever way its card offers, so that this fits each release."""
+    card = upload_card(name)
+    if me.page.js(f"!!document.querySelector('{card} input[type=file]')"):
+        me.page.choose_file(f"{card} input[type=file]", path)
+        return
+    me.does("Start over", card, 10)
+    me.need("!!document.querySelector('dialog input[type=file]')")
+    me.page.choose_file("dialog input[type=file]", path)
+    me.answer("Upload")

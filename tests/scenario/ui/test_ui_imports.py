@@ -2,7 +2,6 @@
 import functools
 import hashlib
 import lzma
-import pathlib
 import sys
 
 import lib
@@ -10,15 +9,10 @@ from lib import archives, browser, ui_uploads
 from lib.builds import Build, Vendor
 from lib.ui_imports import await_end, begin_import, card, images_of, sums_of
 from lib.ui_tenants import Team, User
+from lib.ui_uploads import file_with
 
 DISK = bytes(4096) + b"\x01\x02" * 2048
 WINDOWS = {"hw_firmware_type": "uefi", "hw_disk_bus": "sata"}
-
-
-def file_with(me, name, data):
-    path = pathlib.Path(me.cluster.dir, name)
-    path.write_bytes(data)
-    return str(path)
 
 
 def has_disks(me, what, sums, name="vm"):
@@ -125,7 +119,7 @@ def refusal_after_a_reload(me, _):
         me.check("it is not called interrupted", "was interrupted" not in me.page.text())
         me.check("nor running", "Uploading" not in rows, rows)
         if name == "web.qcow2":
-            me.page.choose_file(".up input[type=file]", file_with(me, name, whole))
+            ui_uploads.start_over(me, "web", file_with(me, name, whole))
             has_disks(me, "the whole file takes its place", [hashlib.md5(whole).hexdigest()], "web")
 
 

@@ -90,7 +90,7 @@ def check_ova(me, folder, sums):
 
 def check_folder(me, folder, sums):
     for names, text in ((["vm.ovf"], "only describes a virtual machine"), (["cloud.img", "one.ova"], "not those of one virtual machine"),
-                        (["renamed.vmdk"], "a part of a VMware snapshot"), (["vm-ctk.vmdk"], "keeps beside a disk")):
+                        (["renamed.vmdk"], "a part of a VMware snapshot"), (["vm-ctk.vmdk"], "record of changed blocks")):
         choose_files(me.page, *(f"{folder}/{name}" for name in names))
         me.sees(text)
         me.page.press("Cancel")

@@ -37,7 +37,10 @@ def changed(me, path):
     page.press("Go on")
     me.sees("The file changed while it was sent")
     me.picture("upload-changed")
-    page.choose_file(".up input[type=file]", path)
+    page.press("Start over")
+    page.wait("!!document.querySelector('dialog input[type=file]')")
+    page.choose_file("dialog input[type=file]", path)
+    me.click("Upload", "dialog footer")
     me.sees("changing is ready", 300)
 
 

@@ -1,24 +1,28 @@
-"""A user walks through the page at random, in a library with more than a page of every list, while others change things. Needs Chromium.
+"""A user walks through the page at random, in a library with more than a page of every list, while others change things. Needs Chromium and qemu-img.
 
 After each step, the page shows what the API has, a reload changes nothing, and no success was reported without a 2xx. No change begins
 after Cancel, a double click has one effect, an answer changes only what its question has shown although a colleague works in a second
-browser, the disks of an import are of one build, and no token works after a logout.
+browser, the disks of an import are of one build, a refused upload keeps its cause and can start over with any file,
+and no token works after a logout.
 The walk knows only what a user sees, so it also judges the page of another release.
 SEED repeats a run, STEPS=NAME,NAME takes only those steps, and LONG=1 walks further.
 Each fault costs the whole patience, so the walk reports it once and goes on to find others.
 """
 import contextlib
 import functools
+import hashlib
+import lzma
 import os
 import random
 import re
 import sys
 
 import lib
-from lib import browser, machines, ui_hosts
+from lib import archives, browser, machines, ui_hosts
 from lib.builds import Build, Vendor
 from lib.ui_imports import await_end, begin_import, card, images_of, sums_of
 from lib.ui_tenants import Team, User
+from lib.ui_uploads import choose_files, file_with, overlay, start_over, upload_card
 
 ROUNDS = 20 if lib.LONG else 2  # each has every kind of step once
 GUESTS = 5 if lib.LONG else 1  # hosts that come and go, which takes longer than any other step
@@ -338,6 +342,39 @@ class Walk:
                      f" || !JSON.stringify(localStorage).includes('{name}')")  # the page may have ended it before the reload
         self.results.equal("each disk has one image", sums_of(self.me, name), build.sums)
 
+    def refused_upload(self, reload):
+        """The hosts refuse a file at its first piece, at its end, or when they unpack it. A good one in another format follows."""
+        me, name, folder = self.me, self.name("own"), self.me.cluster.dir
+        qcow2, raw = archives.converted(folder, "qcow2"), bytes(4096) + self.rng.randbytes(4096)
+        bad = [("a.qcow2", overlay(folder), "backing"), ("b.qcow2", qcow2[:-150_000], "cut off"),
+               ("c.qcow2.xz", lzma.compress(qcow2, preset=0)[:-99], "truncated")]
+        good = [("d.raw", raw, raw), ("e.raw.xz", lzma.compress(raw), raw), ("f.qcow2.xz", lzma.compress(qcow2, preset=0), qcow2)]
+        says = f"document.querySelector('{upload_card(name)} .note.er')?.innerText.includes"
+        self.go()
+        for n, (file, data, cause) in enumerate(self.rng.sample(bad, len(bad))):
+            if n == 0:
+                choose_files(me.page, file_with(me, file, data))
+                me.fill("dialog [name=name]", name)
+                me.answer("Upload")
+            else:
+                start_over(me, name, file_with(me, file, data))
+            me.need(f"{says}('{cause}')", PATIENCE)
+            if reload:
+                me.reload()
+                self.results.check(f"the refusal of {file} outlasts a reload", me.page.wait(f"{says}('{cause}')", PATIENCE))
+        file, data, disk = self.rng.choice(good)
+        start_over(me, name, file_with(me, file, data))
+        wanted = [hashlib.md5(disk).hexdigest()]
+        lib.wait_at_most(lambda: sums_of(me, name) == wanted, PATIENCE, 0.2)
+        self.results.equal(f"starting over with {file} gives one image with its disk", sums_of(me, name), wanted)
+        me.need(f"!document.querySelector('{upload_card(name)}')", PATIENCE)
+
+    def start_a_refused_upload_over(self):
+        self.refused_upload(reload=False)
+
+    def start_a_refused_upload_over_after_a_reload(self):
+        self.refused_upload(reload=True)
+
     def a_host_comes_and_goes(self):
         """An administrator has one page open at the first host, and then one at the new host, which is removed."""
         if len(self.site.machines) == GUESTS:
@@ -368,7 +405,8 @@ class Walk:
              delete_what_is_given_away, cancel_a_change_of_many, log_out_after_another_project,
              double_click_in_a_list, double_click_on_an_answer, delete_what_a_colleague_makes_current,
              share_what_a_colleague_opens, save_too_many_tags,
-             import_an_archive_that_changes, import_what_a_colleague_corrects)
+             import_an_archive_that_changes, import_what_a_colleague_corrects,
+             start_a_refused_upload_over, start_a_refused_upload_over_after_a_reload)
 
     def take(self, step):
         name = step.__name__.replace("_", " ")

@@ -3145,6 +3145,40 @@ paths:
         '413': {$ref: '#/components/responses/TooLarge'}
         default: {$ref: '#/components/responses/Failure'}
 
+  /v1/uploads/inspect:
+    post:
+      operationId: inspectFile
+      tags: [Uploads]
+      summary: Ask whether the first bytes of a file show that it is no disk
+      description: It stores nothing. The web UI asks before it sends a file.
+      x-access: user
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [head, size]
+              properties:
+                head: {type: string, description: 'The first 36,864 bytes, or all of a smaller file, in base64url.'}
+                size: {type: integer}
+                name: {type: string, description: The file's name tells of files that VMware keeps beside a disk.}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [data_is, packed, unpackable]
+                properties:
+                  data_is: {type: [string, 'null'], description: What the file is in place of a disk.}
+                  packed: {type: boolean, description: It is compressed or an archive.}
+                  unpackable: {type: boolean, description: An import can unpack it.}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        default: {$ref: '#/components/responses/Failure'}
+
   /v1/uploads/check:
     post:
       operationId: checkUpload

@@ -129,6 +129,8 @@ def images(api):
     api("putPiece", b"0123456789", {"X-Tessera-Piece": "0"})
     api("listUploads")
     api("checkUpload", {"image": {"name": "planned"}, "sizes": [10]})
+    assert api("inspectFile", {"head": "", "size": 0})["data_is"] == "empty"
+    assert api("inspectFile", {"head": "AA", "size": 1})["data_is"] is None
     api("listPieces")
     api("sealUpload")
     assert lib.wait_until(lambda: api("getUpload")["state"] == "complete", 60)

@@ -49,6 +49,7 @@ GET    /v1/image-faults              | token          | 200
 GET    /v1/project-names             | token          | -
 GET    /v1/rights                    | token          | 200
 POST   /v1/properties/check <empty>  | token          | 400
+POST   /v1/uploads/inspect <empty>   | token          | 400
 GET    /v1/admin-endpoint            | token          | 200
 
 # the cluster

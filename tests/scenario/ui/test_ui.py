@@ -165,7 +165,7 @@ def flow_upload(me, folder, name, data):
 
 def flow_refused(me, folder):
     """Files that cannot become an image here are told before or while they are sent."""
-    for name, data, text in (("packed.img.lz4", b"\x04\x22\x4d\x18" + bytes(99), "compressed with lz4"), ("empty.img", b"", "This file is empty"),
+    for name, data, text in (("packed.img.lz4", b"\x04\x22\x4d\x18" + bytes(99), "packed with lz4"), ("empty.img", b"", "This file is empty"),
                              ("manual.qcow2", b"%PDF-1.7" + bytes(99), "This file is a PDF document"),
                              ("large.img", bytes(3 * lib.MIB), "The project may store 2.0 MiB more")):
         path = os.path.join(folder, name)
@@ -211,7 +211,7 @@ def import_url(page, url, name):
 def flow_url(me, port, name):
     me.page.press("Import from URL")
     import_url(me.page, f"http://127.0.0.1:{port}/missing.raw", f"{name}-misspelt")
-    me.sees("Correct it, and try again.", 30)
+    me.sees("Dismiss", 30)
     me.picture("url-failed")
     me.check("no dialog opens by itself", me.page.js("!document.querySelector('dialog')"))
     me.click("Retry import", ".up")

@@ -261,7 +261,7 @@ def put_right(me, source):
     page = me.page
     page.key("Escape")
     import_url(me, f"{source}/alpine-3.22.qcow2")
-    me.sees("Correct it, and try again.", 30)
+    me.sees("Dismiss", 30)
     me.click("Dismiss", ".up")
     me.picture("day-images", narrow=True)
     page.choose("Status", "Failed")
@@ -325,7 +325,7 @@ def run(cluster, results, disk):
         import_url(tenant, f"{source}/endless.raw")
         tenant.page.wait("!document.querySelector('dialog')")
         look_around(operator)
-        tenant.sees("Correct it, and try again.", 30)
+        tenant.sees("Dismiss", 30)
         tenant.click("Dismiss", ".up")
         clean_up(tenant)
         tenant.page.complaints = [c for c in tenant.page.complaints if "401" not in c]  # the wrong password

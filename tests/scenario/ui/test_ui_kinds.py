@@ -1,14 +1,17 @@
 """The page's column of the table of kinds of data. Without a chosen format, it stores no data that the hosts'
-inspection recognizes as no disk: it has that unpacked, or refuses it. With a format, it stores all. Needs Chromium."""
+inspection recognizes as no disk: it has that unpacked, or refuses it. With a format, it stores all.
+Needs Chromium and qemu-img."""
+import base64
 import hashlib
 import sys
 
 import lib
-from lib import browser
+from lib import browser, samples
 from lib.data_kinds import KINDS
 from lib.ui_tenants import Team, User
 from lib.ui_uploads import choose_files, file_with
 
+HEAD = 36 * 1024
 REFUSAL = "document.querySelector('dialog .note.er')?.innerText"
 MAY_UPLOAD = "!!document.querySelector('dialog [type=submit]:enabled')"
 
@@ -62,6 +65,21 @@ def with_a_format(me, kind, name):
         me.answer("Cancel")
 
 
+def odd_questions(cluster, results):
+    """The hosts see only a file's beginning, and that need not fit its size."""
+    def ask(head, size):
+        body = {"head": base64.urlsafe_b64encode(head).decode(), "size": size}
+        return client.call("POST", "/v1/uploads/inspect", body)
+
+    with lib.Client(cluster, "host1", "demo") as client:
+        for head, size in ((b"a", 2), (b"ab", 1), (b"", -1), (b"a", "1"), (bytes(HEAD + 1), HEAD + 1)):
+            results.equal(f"a head of {len(head)} bytes for the size {size!r} is refused", ask(head, size).status, 400)
+        for disk_format in ("qcow2", "vmdk", "vpc", "vhdx", "vdi", "qed"):
+            head = samples.converted(cluster.dir, disk_format)[:HEAD].ljust(HEAD, b"\0")
+            said = [ask(head[:size], size).json().get("data_is", "no answer") for size in (600, HEAD, 2 ** 62)]
+            results.equal(f"the beginning of a {disk_format} is not called something else", said, [None] * 3)
+
+
 def run(cluster, results):
     with browser.Browser() as b:
         me = User(b, Team(cluster, "shop"), results).enter()
@@ -70,6 +88,7 @@ def run(cluster, results):
             with_a_format(me, kind, f"declared-{n}")
         results.equal("no image is left without data", me.team.images("status=queued"), [])
         results.equal("no script has failed", me.page.complaints, [])
+    odd_questions(cluster, results)
 
 
 if __name__ == "__main__":

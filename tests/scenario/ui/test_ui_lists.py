@@ -87,7 +87,7 @@ def imports(me, folder, source):
         if name == "typed":
             page.fill("Checksum", "0" * 64)
             page.key("Enter")
-            me.sees("Correct it, and try again.", 60)
+            me.sees("Dismiss", 60)
             me.check("the error has the file's checksum", digest in page.text())
             me.click("Retry import", ".up")
             page.wait("!!document.querySelector('dialog [name=url]')")

@@ -100,7 +100,7 @@ def import_after_a_reload(me, _, source):
     me.check("the URL's secret is not kept beyond the tab", "sesame" not in me.page.js("JSON.stringify(localStorage)"))
     me.reload()
     GATE.set()
-    me.sees("Correct it, and try again.", 60)
+    me.sees("Dismiss", 60)
     me.picture("recovery-import", narrow=True)
     GATE.clear()
     me.click("Retry import", ".up")

@@ -128,7 +128,9 @@ async function sendPlain(job) {
   const { id } = await imageFor(job, THE_FILE, job.fields);
   checkWanted(job);
   record(job, { image: id, upload: id === job.image ? job.upload : null });
-  await send(job);
+  const headers = { 'Content-Type': 'application/octet-stream' };
+  // An empty file has no pieces.
+  await (job.size ? send(job) : patiently(job, 'PUT', `/v2/images/${id}/file`, { headers }));
   for (;;) {
     checkWanted(job);
     const image = await patiently(job, 'GET', `/v2/images/${id}`);

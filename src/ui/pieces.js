@@ -1,6 +1,7 @@
 // An upload in pieces, to several hosts at a time: what a host that dies, a login that ends or a reload interrupts
 // goes on from the pieces that the library has.
 import { HOME, call, fromHost, proxyGaveUp } from './api.js';
+import { hashBeside } from './beside.js';
 import { Failure, failure, refusalIn, unlessGone } from './failure.js';
 import { LANES, Lanes } from './lanes.js';
 import { Routes, ask } from './routes.js';
@@ -165,8 +166,12 @@ async function deliver(job, n, lane) {
   }
 }
 
-async function sendMissing(job, hosts) {
-  const left = Array.from(job.at.keys()).filter((n) => job.at[n] === undefined);
+/** Returns the result of beside(sending), which runs meanwhile. */
+async function sendMissing(job, hosts, beside) {
+  const arrived = (n) => job.at[n] !== undefined;
+  const left = Array.from(job.at.keys()).filter((n) => !arrived(n));
+  const untouched = new Set(left);
+  let failed = false;
   let lacking = left.length;
   const lane = async (k) => {
     while (lacking > 0 && !job.over) {
@@ -175,18 +180,26 @@ async function sendMissing(job, hosts) {
         continue;
       }
       const n = left.shift();
+      untouched.delete(n);
       await deliver(job, n, k);
-      if (job.at[n] === undefined) {
+      if (!arrived(n)) {
         left.unshift(n);
       } else {
         lacking--;
       }
     }
   };
+  const sending = { begun: (n) => !untouched.has(n), arrived, stopped: () => failed || job.over };
+  const sendAll = async () => {
+    await Promise.all(Array.from({ length: LANES }, (_, k) => lane(k)));
+    job.state = sending.stopped() ? job.state : 'comparing';
+  };
   await job.routes.offer(hosts);
   try {
-    await Promise.all(Array.from({ length: LANES }, (_, k) => lane(k)));
+    const [, result] = await Promise.all([sendAll(), beside(sending)]);
+    return result;
   } catch (error) {
+    failed = true;
     lacking = 0;
     job.under.forEach((u) => u.xhr.abort());
     throw error;
@@ -229,19 +242,26 @@ const sumOf = async (job, file, n) => pieceSum(job, await read(file.slice(n * jo
 
 const digestOf = (sums) => sha256(Uint8Array.from(sums.join('').match(/../g), (b) => parseInt(b, 16)).buffer);
 
-/** Reads the whole file after it was sent, as a browser only notices a change by the file's time. Returns the digest for the seal. */
-async function compare(job) {
-  job.state = 'comparing';
-  for (let n = 0; n < job.at.length; n++) {
-    if (job.over) {
-      return undefined;
-    }
+/** The digest of each piece of the file. Without `sending`, all have arrived. */
+async function hashFile(job, sending = { begun: () => true, arrived: () => true, stopped: () => job.over }) {
+  const hash = (n) => {
     job.checked = n * job.piece;
     update();
-    const sum = await sumOf(job, job.file, n);
-    if (sum !== (job.sums[n] ??= sum)) {
-      throw spoilt();
-    }
+    return sumOf(job, job.file, n);
+  };
+  return (await hashBeside(job.at.length, sending, hash)) ?? Promise.reject(spoilt());
+}
+
+/** Compares what has arrived with `sums`, or else with the file. Returns the digest for the seal. */
+async function compare(job, sums) {
+  job.state = 'comparing';
+  sums ??= await hashFile(job);
+  await read(job.file.slice(0, 1)); // fails if the file has got another time since the last piece was read
+  if (job.over) {
+    return undefined;
+  }
+  if (sums.some((sum, n) => sum !== (job.sums[n] ??= sum))) {
+    throw spoilt();
   }
   job.digest = await digestOf(job.sums);
   job.keep();
@@ -274,13 +294,14 @@ export async function send(job) {
       throw refusalIn(now);
     }
     const open = now.state === 'uploading' || now.state === 'failed'; // also after the seal, if a piece was lost
+    let sums;
     if (open) {
       job.state = 'sending';
       take(job, now);
-      await sendMissing(job, now.hosts);
+      sums = await sendMissing(job, now.hosts, (sending) => (digest ? null : hashFile(job, sending)));
     }
     if (!job.over) {
-      digest ??= await compare(job);
+      digest ??= await compare(job, sums);
     }
     if (job.over) {
       return;

@@ -19,8 +19,15 @@ HOOKS = """(() => {
     await wait(url.endsWith('/seal') && 'seal');
     return fetch(url, init);
   };
+  const read = Blob.prototype.arrayBuffer;  // only the hashing reads a whole piece at once
+  Blob.prototype.arrayBuffer = function () {
+    return read.call(this).finally(() => (window.hashed += [100, 32 << 20].includes(this.size)));
+  };
   const send = XMLHttpRequest.prototype.send;
-  XMLHttpRequest.prototype.send = function (body) { wait(body.size < 1000 && 'last piece').then(() => send.call(this, body)); };
+  XMLHttpRequest.prototype.send = function (body) {
+    window.begun++;
+    wait(body.size < 1000 && 'last piece').then(() => wait('pieces')).then(() => send.call(this, body));
+  };
 })()"""
 
 
@@ -84,6 +91,17 @@ def changed_unnoticed(me, site):
     is_refused(me, "The file changed while it was sent")
 
 
+def changed_while_it_is_hashed(me, site):
+    """The page hashes the back of the file while the first three pieces are under way, and the front afterwards."""
+    for name, piece in (("front", 0), ("middle", 3), ("back", 7)):
+        path = site.named_file(name, 8 * PIECE + 100)
+        me.page.js("window.hashed = window.begun = 0")
+        hold(me, "pieces", path, name)
+        me.check(f"{name}: the six last pieces are hashed before any has arrived", me.page.wait("hashed >= 6 && begun === 3", 60))
+        poke(path, piece * PIECE + lib.MIB)  # a run of zeros, which a piece under way has left out already
+        is_refused(me, "The file changed while it was sent")
+
+
 def replaced(me, site, name):
     path, other = site.named_file(name), site.file()
     poke(other, PIECE + 1)
@@ -100,6 +118,7 @@ def run(cluster, results):
         me.page.js(HOOKS)
         after_a_reload(me, site)
         changed_unnoticed(me, site)
+        changed_while_it_is_hashed(me, site)
         replaced(me, site, "replaced")
         results.equal("that image got no data, and stays for the other client", image_named(cluster, "replaced")["status"], "queued")
         me.page.complaints.clear()  # the refused seal

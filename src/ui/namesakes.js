@@ -1,7 +1,7 @@
-// An upload or import under a name that is listed already. It either replaces that version, or makes a second match.
+// An upload or import under a name that exists. It either becomes the name's next version, or makes a second match.
 import { call } from './api.js';
 import { Failure, unlessGone } from './failure.js';
-import { openness } from './history.js';
+import { lastVersion, openness } from './history.js';
 import { hasData, kindOf, readImages, readNamed } from './list.js';
 import { isDescribed, unstatedSettings } from './machine.js';
 import { may, mayBe } from './rights.js';
@@ -23,6 +23,12 @@ async function readNamesakes(name) {
   return items.filter((image) => isOwn(image) || image.visibility === 'public' || !isAdmin());
 }
 
+/** With nothing listed, a name still has the visibility and the members of its last published version. */
+async function readHiddenLast(name, listed) {
+  const isNeeded = !listed.some((image) => isOwn(image) && hasData(image));
+  return isNeeded && lastVersion(await readNamed({ name, owner: session.project?.id }, true));
+}
+
 /** An upload that goes on keeps its images, and one that starts over deletes those that have no data. */
 const isTakenCareOf = ({ earlier, restarts }, image) =>
   [earlier, !hasData(image) && restarts].some((job) => job && imageIdsOf(job).includes(image.id));
@@ -36,16 +42,22 @@ function lookUp(form) {
     const earlier = job?.replaces && job.fields.name === name && job.fields;
     Object.assign(form, { lookup, replaces: !!earlier, machine: {}, earlierFields: earlier || {} });
     lookup.done = pause(TYPING).then(async () => {
-      lookup.found = name && form.lookup === lookup ? await optional(readNamesakes(name), []) : [];
-      update();
+      if (name && form.lookup === lookup) {
+        lookup.found = await optional(readNamesakes(name), []);
+        lookup.last = await optional(readHiddenLast(name, lookup.found));
+        update();
+      }
     });
   }
   return form.lookup.found.filter((image) => !isTakenCareOf(form, image));
 }
 
 function replaceable(form) {
-  const own = lookUp(form).filter((image) => isOwn(image) && hasData(image) && kindOf(image) === 'images');
-  return own.find((image) => may('modify_image', image) && mayBe(image.visibility));
+  const own = lookUp(form).filter(isOwn);
+  const versions = own.length ? own : [form.lookup.last].filter(Boolean);
+  return versions.find(
+    (image) => hasData(image) && kindOf(image) === 'images' && may('modify_image', image) && mayBe(image.visibility),
+  );
 }
 
 /** The version that the user has chosen to replace, or nothing. */
@@ -80,21 +92,23 @@ function settingField(form, { label, key, value, usual }, mayBeExport) {
 
 /** `stated` has the properties that the form's other fields give. */
 export function namesakeFields(form, stated, mayBeExport) {
-  if (!lookUp(form).length) {
+  const version = replaceable(form);
+  if (!lookUp(form).length && !version) {
     return nothing;
   }
   form.lookup.shown = true;
   const listed = replacedBy(form);
   const tick = (event) => ((form.replaces = event.target.checked), update());
   const offer = html`<label class="tick"><input name="replace" type="checkbox" .checked=${form.replaces}
-    @change=${tick} /> Replace the listed version</label>`;
+    @change=${tick} /> ${version?.os_hidden ? 'Publish it as the next version' : 'Replace the listed version'}</label>`;
   if (!listed) {
-    return html`${note(secondMatch(form))}${replaceable(form) ? offer : nothing}`;
+    return html`${lookUp(form).length ? note(secondMatch(form)) : nothing}${version ? offer : nothing}`;
   }
   const settings = unstatedSettings(listed, stated);
   const explanation =
-    'When the data has arrived, this page makes the new image the current version, and hides the other one. ' +
-    'It gets the same visibility and members, but no tags or properties.' +
+    'When the data has arrived, this page makes the new image the current version' +
+    (listed.os_hidden ? '. It gets the last one’s' : ', and hides the other one. It gets the same') +
+    ' visibility and members, but no tags or properties.' +
     (settings.length ? ' A guest may not boot without these settings, which a plain disk does not state.' : '');
   const fields = settings.map((setting) => settingField(form, setting, mayBeExport));
   return html`${note(explanation)}${offer}${fields.length ? html`<div class="row">${fields}</div>` : nothing}`;

@@ -189,6 +189,22 @@ def disks_of_the_former_build(me, vendor):
     me.picture("leads-on-former", narrow=True)
 
 
+def next_version_with_nothing_listed(me, _):
+    partner = Team(me.cluster, "partner")
+    last = me.team.add("app", DISK, os_hidden=True)
+    me.team.call("POST", f"/v1/images/{last}/replace")
+    me.team.call("POST", f"/v2/images/{last}/members", {"member": partner.id})
+    me.team.set(last, os_hidden=True)
+    choose_files(me.page, file_with(me, "app.raw", DISK * 2))
+    if tells(me, "dialog label", "Publish it as the next version"):
+        me.check("no second match is feared", "second match" not in me.page.text())
+        me.click("Publish it", "dialog")
+        me.answer("Upload")
+        has_images(me, "the new version is listed", "app", [md5(DISK * 2)])
+        members = me.team.call("GET", f"/v2/images/{images_of(me, 'app')[0]['id']}/members")["members"]
+        me.results.equal("it has the last one's member", [member["member_id"] for member in members], [partner.id])
+
+
 def plain_http(me, _):
     with browser.Browser(f"--host-resolver-rules=MAP {PLAIN_NAME} 127.0.0.1, MAP * ~NOTFOUND") as b:
         port = me.cluster.host("host1")["plain_url"].rsplit(":", 1)[1]
@@ -199,7 +215,7 @@ def plain_http(me, _):
 
 STORIES = (starting_over_keeps_the_choices, starting_over_still_replaces, retried_replacement, mistyped_further_disk,
            deleted_during_its_upload, canceled_import, packed_data_at_a_plain_url, namesake_without_data,
-           further_disk_under_a_listed_name, disks_of_the_former_build, plain_http)
+           further_disk_under_a_listed_name, disks_of_the_former_build, next_version_with_nothing_listed, plain_http)
 
 
 def run(vendor, chosen, cluster, results):

@@ -243,8 +243,9 @@ async function examine(form, file) {
       help: 'Delete images that nobody needs, or ask for a higher quota.',
     });
   }
-  const unpack = mayUnpack && (!earlier || !!earlier.disk);
-  const format = earlier && !earlier.disk ? earlier.fields.disk_format : noDisk ? '' : found.format;
+  const declared = earlier && !earlier.disk && !form.restarts && earlier.fields.disk_format;
+  const unpack = mayUnpack && !declared;
+  const format = declared || (noDisk ? '' : found.format);
   const fresh = form.restarts ? choicesAgain(form.restarts) : { name: plainName(file.name) };
   const chosen = earlier ? formOf(earlier.fields, earlier) : fresh;
   return { file, found, earlier, mayUnpack, noDisk, unpack, format, ...chosen };
@@ -314,7 +315,8 @@ export function openUpload(files = [], restarts = null) {
   const chosen = () => html`<b>${form.files.map((f) => f.name).join(', ')}</b>
     <span class="mut">${bytes(form.file.size)}</span>`;
   const instead = () => html`<p>This takes the place of the upload of <b dir="auto">${restarts.fields.name}</b>.
-    What that one has sent is deleted, unless the file and the choices stay the same.</p>`;
+    What that one has sent is deleted${restarts.disk ? ', except for disks that are ready' : ''}.
+    With the same file and choices, it goes on instead.</p>`;
   const text = () => html`${refusesNow()}${restarts ? instead() : nothing}
     <div class="drop" @dragover=${(e) => over(e, true)} @dragleave=${(e) => over(e, false)} @drop=${drop}>
       ${form.file ? chosen() : html`<span>${invitation}</span>`}

@@ -66,6 +66,16 @@ def starting_over_keeps_the_choices(me, _):
     me.results.equal("and so is the firmware", image.get("hw_firmware_type"), "uefi")
 
 
+def starting_over_forgets_a_wrong_format(me, _):
+    path = file_with(me, "web.raw", DISK)
+    choose_files(me.page, path)
+    me.page.choose("Format", "qcow2")
+    me.answer("Upload")
+    begins_again(me, "web", path)
+    me.answer("Upload")
+    has_images(me, "the same file is stored in its own format", "web", [md5(DISK)])
+
+
 def starting_over_still_replaces(me, _):
     me.team.add("app", DISK, hw_firmware_type="uefi")
     choose_files(me.page, file_with(me, "app.qcow2", overlay(me.cluster.dir)))
@@ -179,6 +189,7 @@ def disks_of_the_former_build(me, vendor):
     old, new = Build(3), Build(4)
     begin_import(me, vendor.publish("vm.ova", old.ova), "vm")
     has_images(me, "the first build has three disks", "vm", old.sums)
+    me.need("!!document.querySelector('.done')")
     me.team.call("DELETE", f"/v2/images/{images_of(me, 'vm')[2]['id']}")
     choose_files(me.page, file_with(me, "vm.ova", new.ova))
     me.click("Replace the listed version", "dialog")
@@ -213,9 +224,10 @@ def plain_http(me, _):
         tells(plain, "dialog", "Uploads need HTTPS")
 
 
-STORIES = (starting_over_keeps_the_choices, starting_over_still_replaces, retried_replacement, mistyped_further_disk,
-           deleted_during_its_upload, canceled_import, packed_data_at_a_plain_url, namesake_without_data,
-           further_disk_under_a_listed_name, disks_of_the_former_build, next_version_with_nothing_listed, plain_http)
+STORIES = (starting_over_keeps_the_choices, starting_over_forgets_a_wrong_format, starting_over_still_replaces,
+           retried_replacement, mistyped_further_disk, deleted_during_its_upload, canceled_import,
+           packed_data_at_a_plain_url, namesake_without_data, further_disk_under_a_listed_name,
+           disks_of_the_former_build, next_version_with_nothing_listed, plain_http)
 
 
 def run(vendor, chosen, cluster, results):

@@ -1,18 +1,16 @@
-"""The results of clients.py: as tables, as panels of the chart, and beside their aims."""
-from collections.abc import Iterator, Sequence
+"""The results of clients.py: as tables, and beside their aims."""
+from collections.abc import Callable, Iterator, Sequence
 
 import measure
 from bounds import Bound, at_least, at_most
 from measure import MIB
 
-from . import chart
 from .clients import CACHE, COMMAND, CURL, FILES, PIPE, SENDERS, UNPACK, ClientLink
 from .stores import Previous, Tessera
 from .tables import Figures, markdown
 
 TRANSFERS = ("download", "upload")
-CHART_NAMES = {CURL: "Tessera", COMMAND: "Tessera's command", CACHE: "Tessera's cache"}
-SLOW_MBIT, FAST_MBIT = 100, 1000
+SLOW_MBIT, MIDDLE_MBIT, FAST_MBIT = SPEEDS_MBIT = 100, 300, 1000
 CORES_BUSY, LINK_FULL = 0.7, 0.9  # shares of the time; the start and the end of a transfer use neither fully
 MARK, MARK_MEANS = "†", "† The shared cores were the limit here, and not the link."
 
@@ -50,6 +48,12 @@ class Column:
         cores_limit = link < LINK_FULL and self.median(who, "cores") > max(CORES_BUSY, link)
         return rate_text(self.median(who)) + (f" {MARK}" if cores_limit else "")
 
+    def rate_and_range(self, who: str) -> str:
+        return f"{self.rate(who)} ({' to '.join(map(rate_text, self.middle(who)[1:]))})" if self.middle(who) else ""
+
+    def bytes_on_link(self, who: str) -> str:
+        return f"{self.median(who, 'bytes'):.2f}" if self.middle(who) else ""
+
     def table(self) -> str:
         best = self.fastest_peer()
         rows = [[self.title, "MB/s", "lowest and highest", "compared with the fastest other store",
@@ -59,10 +63,6 @@ class Column:
                          f"{self.beside(who, best):.2f}" if best else "", f"{self.median(who, 'bytes'):.2f}",
                          *(f"{100 * self.median(who, key):.0f} %" for key in ("link", "cores"))])
         return markdown(rows)
-
-    def panel(self) -> chart.Panel:
-        bars = [chart.Bar(CHART_NAMES.get(who, who), *self.middle(who)) for who in (*CHART_NAMES, *self.peers())]
-        return chart.Panel(f"{self.title[0].upper()}{self.title[1:]}, MB/s", bars)
 
 
 class ClientsReport:
@@ -74,7 +74,10 @@ class ClientsReport:
         self.uploads = {link.mbit: Column(link, "upload") for link in links}
 
     def images(self) -> str:
-        sizes = " and ".join(f"{link.size / MIB:,.0f} MiB at {link.speed}" for link in self.links)
+        speeds: dict[int, list[str]] = {}
+        for link in self.links:
+            speeds.setdefault(link.size, []).append(link.speed)
+        sizes = ", and of ".join(f"{size / MIB:,.0f} MiB at {' and '.join(at)}" for size, at in speeds.items())
         return f"Only the client's link is limited. The image is a real qcow2, of {sizes}."
 
     def with_mark_explained(self, text: str) -> str:
@@ -83,16 +86,22 @@ class ClientsReport:
     def tables(self) -> str:
         return self.with_mark_explained("\n".join(column.table() for column in self.columns))
 
-    def panels(self) -> list[list[chart.Panel]]:
-        return [[Column(link, transfer).panel() for transfer in TRANSFERS] for link in self.links]
+    def rows(self, corner: str, cell: Callable[[Column, str], str], names: Sequence[str]) -> list[list[str]]:
+        return [[corner, *(column.title for column in self.columns)],
+                *([who, *(cell(column, who) for column in self.columns)] for who in names)]
+
+    def rates(self) -> str:
+        names = (CURL, *SENDERS, *self.columns[0].peers())
+        return self.with_mark_explained(markdown(self.rows("MB/s", Column.rate_and_range, names)))
+
+    def bytes_on_link(self) -> str:
+        return markdown(self.rows("bytes on the link for each byte of the qcow2", Column.bytes_on_link, SENDERS))
 
     def readme(self) -> str:
-        rows = [["MB/s", *(column.title for column in self.columns)]]
-        rows += [[f"Tessera, by {who}", *(column.rate(who) for column in self.columns)] for who in (CURL, *SENDERS)]
-        rows.append(["the fastest other store",
-                     *(f"{column.rate(column.fastest_peer())} ({column.fastest_peer()})" for column in self.columns)])
-        return (f"{self.with_mark_explained(markdown(rows))}\n{self.images()} "
-                "The command and the caches can be faster than the link, because they compress the data.\n")
+        head, *ours = self.rows("MB/s", Column.rate, (CURL, COMMAND, PIPE, CACHE))
+        others = [f"{column.rate(column.fastest_peer())} ({column.fastest_peer()})" for column in self.columns]
+        rows = [head, *([f"Tessera, by {who}", *rates] for who, *rates in ours), ["the fastest other store", *others]]
+        return self.with_mark_explained(markdown(rows))
 
     def sender_rows(self) -> Iterator[tuple[str, dict[str, float], dict[str, Bound]]]:
         """What, and its figure and its aim by sender."""
@@ -106,9 +115,11 @@ class ClientsReport:
             yield ("those bytes, compared with the command's for a file",
                    {who: slow.beside(who, COMMAND, "bytes") for who in SENDERS},
                    dict.fromkeys((PIPE, UNPACK), at_most(aim=1.15)))
-            if best := slow.fastest_peer():
-                yield (f"rate at {slow.link.speed}, compared with the fastest other store's ({best})",
-                       {who: slow.beside(who, best) for who in SENDERS}, dict.fromkeys(SENDERS, at_least(aim=2)))
+        for column in filter(None, (slow, self.uploads.get(MIDDLE_MBIT))):
+            if best := column.fastest_peer():
+                yield (f"rate at {column.link.speed}, compared with the fastest other store's ({best})",
+                       {who: column.beside(who, best) for who in SENDERS},
+                       dict.fromkeys(SENDERS if column is slow else (COMMAND, PIPE, CACHE), at_least(aim=2)))
         if fast := self.uploads.get(FAST_MBIT):
             yield (f"rate at {fast.link.speed}, compared with a stock client's",
                    {who: fast.beside(who, CURL) for who in SENDERS}, dict.fromkeys((COMMAND, PIPE), at_least(aim=0.9)))
@@ -116,11 +127,7 @@ class ClientsReport:
             if f"{file} by {COMMAND} of {Previous.name}" in self.figures:
                 yield (f"rate over loopback for {words}, compared with {Previous.name}",
                        {who: seconds(file, who, Previous) / seconds(file, who, Tessera) for who in SENDERS},
-                       {who: at_least(aim=0.8 if who in (PIPE, UNPACK) else 0.95) for who in SENDERS})
-
-    def senders(self) -> str:
-        rows = [[what, *(f"{values[who]:.2f}" for who in SENDERS)] for what, values, _ in self.sender_rows()]
-        return markdown([["upload by", *SENDERS], *rows])
+                       dict.fromkeys(SENDERS, at_least(aim=0.95)))
 
     def aims(self) -> Iterator[tuple[str, float, Bound]]:
         for what, values, aims in self.sender_rows():

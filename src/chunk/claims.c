@@ -301,7 +301,7 @@ static void write_run(struct work *work)
 {
     struct chunk_req *req = req_of(work);
     struct chunk_claims_change *change = claims_change_of(req);
-    claim_files_write(req->chunks, &change->manifest, &change->on_disks);
+    claim_files_write(req->chunks, &change->manifest, CLAIMS_OF_REPLICA, &change->on_disks);
     buf_free(&change->on_disks);
     req_finish(req, 0);
 }

@@ -190,9 +190,13 @@ static int discard_manifest(struct chunk_req *req)
     } else if (rv != 0) {
         return rv;
     }
-    rv = store->ops->discard(store, CHUNK_MANIFEST, &drop->id,
-                             collect_due_s(req->chunks, drop->reason == DROP_DELETED));
+    int64_t due_s = collect_due_s(req->chunks, drop->reason == DROP_DELETED);
+    if (drop->reason == DROP_SURPLUS) {
+        trash_end_keep_claims(req->chunks, &drop->id, due_s);
+    }
+    rv = store->ops->discard(store, CHUNK_MANIFEST, &drop->id, due_s);
     if (rv != 0 && rv != TSR_ENOENT) {
+        claim_files_remove(req->chunks, &drop->id, due_s);
         return rv;
     }
     rv = store->ops->sync(store, CHUNK_MANIFEST, &drop->id, 1);
@@ -216,7 +220,7 @@ static void drop_run(struct work *work)
         index_step(req, drop_undo_step, drop_undo_then);
         return;
     }
-    claim_files_remove(req->chunks, &drop->id);
+    claim_files_remove(req->chunks, &drop->id, CLAIMS_OF_REPLICA);
     index_step(req, drop_commit_step, drop_end_then);
 }
 

@@ -160,7 +160,7 @@ static void remove_run(struct work *work)
     }
     /* A claim that the disks have afterwards is one that the operator has not seen. */
     for (size_t i = 0; i < r->manifest_count; i++) {
-        claim_files_remove(req->chunks, &r->manifests[i]);
+        claim_files_remove(req->chunks, &r->manifests[i], CLAIMS_OF_REPLICA);
     }
     index_step(req, remove_step, req_finish_then);
 }

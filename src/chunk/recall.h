@@ -38,6 +38,10 @@ void trash_serve(struct chunks *c);
 /* Blocking, every few seconds: notices what others did to the folders, and keeps space free. */
 void trash_upkeep(struct chunks *c);
 
+/* trash_end.c. Blocking: stores the claims of a surplus replica, whose manifest is about to enter
+ * the trash with @due_s. If that fails, its data stays until then. */
+void trash_end_keep_claims(struct chunks *c, const struct chunk_id *manifest, int64_t due_s);
+
 /* Blocking: deletes the damaged files of a chunk whose good bytes the caller has. Returns the bytes
  * that they took. */
 int64_t quarantine_delete(struct chunks *c, const struct chunk_id *id);

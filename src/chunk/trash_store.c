@@ -497,6 +497,47 @@ void trash_store_give_up(struct chunk_store *s, enum chunk_kind kind, const stru
     }
 }
 
+/* --- ending early --------------------------------------------------------------------------- */
+
+int trash_store_read_manifest(struct chunk_store *s, const struct file_list_item *item,
+                              struct manifest *out)
+{
+    char path[PATH_MAX_BYTES], *data;
+    size_t size;
+    item_path(of(s), FILE_LIST_TRASH, item, path);
+    int rv = file_store_read_good(of(s), path, &item->id, false, &data, &size);
+    if (rv == 0) {
+        rv = manifest_decode(data, size, out);
+        free(data);
+    }
+    return rv;
+}
+
+int trash_store_advance(struct chunk_store *s, const struct file_list_item *item, int64_t due_s)
+{
+    struct file_store *fs = of(s);
+    struct file_list_item sooner = *item;
+    char path[PATH_MAX_BYTES], target[PATH_MAX_BYTES];
+    sooner.number = due_s < 0 ? 0 : due_s;
+    item_path(fs, FILE_LIST_TRASH, item, path);
+    item_path(fs, FILE_LIST_TRASH, &sooner, target);
+    pthread_mutex_lock(&fs->trash.moving);
+    int rv = fs_rename(fs->fs, path, target);
+    if (rv == 0) {
+        file_list_remove(trash_store_files(s), item);
+        file_list_add(trash_store_files(s), &sooner);
+    }
+    pthread_mutex_unlock(&fs->trash.moving);
+    return rv == TSR_ENOENT ? 0 : rv;
+}
+
+int trash_store_sync(struct chunk_store *s)
+{
+    char path[PATH_MAX_BYTES];
+    snprintf(path, sizeof path, "%s/%s", of(s)->dir, dir_names[FILE_LIST_TRASH]);
+    return fs_sync_dir(of(s)->fs, path);
+}
+
 /* --- taking back ---------------------------------------------------------------------------- */
 
 static int rename_back(struct file_store *fs, enum chunk_kind kind, enum file_list_type type,

@@ -70,6 +70,13 @@ int trash_store_hand_over(struct chunk_store *s, const struct file_list_item *it
                           struct chunk_store *to);
 int trash_store_discard(struct chunk_store *s, enum chunk_kind kind, const struct chunk_id *id,
                         int64_t due_s);
+/* Reads and decodes a manifest of the trash. */
+int trash_store_read_manifest(struct chunk_store *s, const struct file_list_item *item,
+                              struct manifest *out);
+/* Gives a file of the trash an earlier second from which it is due. One that is gone is no error.
+ */
+int trash_store_advance(struct chunk_store *s, const struct file_list_item *item, int64_t due_s);
+int trash_store_sync(struct chunk_store *s);
 /* Deletes the files of an entry that are due at @time, and adds their number to *purged. */
 int trash_store_purge(struct chunk_store *s, const struct chunk_trash_entry *entry,
                       struct trash_time time, size_t *purged);

@@ -31,7 +31,9 @@ static void answer(struct task *task)
                   r->settling > 0;
     req->drops = r->dropping || r->keepers.by_id.count > 0;
     req->receives = chunks.reserves;
-    req->collects = r->checks_dropped || chunks.collects || chunks.purges;
+    bool searches = r->trashed.busy || (r->trashed.wanted && !r->trashed.failed);
+    req->collects = r->checks_dropped || chunks.collects || chunks.purges ||
+                    (searches && chunks_trash_bytes(r->ctx->chunks) > 0);
     req->checks_index = chunks.checks_index;
     req->tidies = chunks.tidies;
     replicator_publish(r);

@@ -178,6 +178,7 @@ static void start_pass(struct replicator *r)
 {
     uint64_t now = replicator_now(r);
     r->dirty = r->doubted = false;
+    r->trashed.wanted = true;
     map_free(&r->found_whole);
     r->pass = PASS_LIST;
     r->pass_work_ns = 0;

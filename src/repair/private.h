@@ -14,6 +14,7 @@
 #include "tessera/base/list.h"
 #include "tessera/base/map.h"
 #include "tessera/chunk/disks.h"
+#include "tessera/chunk/trash.h"
 #include "tessera/chunk/verify.h"
 #include "tessera/repair.h"
 #include "tessera/repair/reason.h"
@@ -126,6 +127,14 @@ struct audit {
     struct meta_submit submit;
 };
 
+/* The search of the trash for the data of deleted images (trashed.c). */
+struct trashed {
+    bool wanted, busy;
+    bool failed; /* the last search has, so nobody should wait for the next one */
+    uint64_t began_ms, next_ms;
+    struct chunk_trash_end req;
+};
+
 struct replicator {
     struct replica_ctx *ctx;
     struct meta *meta;
@@ -146,6 +155,7 @@ struct replicator {
     struct map orphans;                 /* manifests */
     struct purge *purge;                /* the present round through the trash */
     uint64_t purge_next_ms;
+    struct trashed trashed;
     struct replicator_confirm confirm;
     struct keepers keepers;
     struct audit audit;
@@ -298,6 +308,9 @@ void claims_forget_absent_orphans(struct replicator *r);
 void purge_tick(struct replicator *r);
 void purge_close(struct replicator *r);
 void purge_free(struct replicator *r);
+
+/* trashed.c: begins a search if one is wanted. */
+void trashed_tick(struct replicator *r);
 
 /* confirm.c. Asks whether the hosts that should have the data of r->id have it. Calls
  * @cb once, perhaps within this call. */

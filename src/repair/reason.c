@@ -416,3 +416,16 @@ int reason_find(struct chunks *chunks, struct meta_view *view, const struct chun
     out->state = in_piece ? MANIFEST_IN_USE : out->state;
     return 0;
 }
+
+int reason_check_deleted(struct meta_view *view, const struct chunk_id *manifest,
+                         const struct chunk_claim *claims, size_t count)
+{
+    struct inquiry q = {.view = view, .manifest = manifest};
+    struct manifest_reason reason = {0};
+    hex_encode(manifest->bytes, sizeof(manifest->bytes), q.hex);
+    enum manifest_state *states = calloc(count + 1, sizeof(*states));
+    int rv = states != NULL ? judge_all(&q, claims, states, count, &reason) : TSR_ENOMEM;
+    free(states);
+    reason_free(&reason);
+    return rv == 0 && reason.state != MANIFEST_DELETED ? TSR_EBUSY : rv;
+}

@@ -105,6 +105,9 @@ static int check_images(struct replicator *r, struct meta_view *view, const stru
             replicator_forget_failure(r, id);
         }
     }
+    if (rv == 0 && scan.count == 0 && chunks_trash_has_manifest(r->ctx->chunks, id)) {
+        r->trashed.wanted = true;
+    }
     if (scan.count >= CROWD_MIN) {
         r->crowds[r->crowd_at++ % CROWDS] =
             (struct crowd){.id = *id, .next_ms = replicator_now(r) + AGAIN_AFTER_MS};

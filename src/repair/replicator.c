@@ -479,6 +479,7 @@ static void tick(struct timer *timer)
     replicator_sessions_tick(r);
     replicator_keepers_tick(r);
     replicator_audit_next(r);
+    trashed_tick(r);
     purge_tick(r);
     if (check_set_has_due(&r->checks, replicator_now(r))) {
         replicator_step_soon(r);

@@ -46,6 +46,21 @@ struct chunk_trash_purge {
 };
 void chunk_trash_purge(struct chunks *c, struct chunk_trash_purge *req);
 
+/* Makes the data of surplus replicas due at once if their images have since been deleted. The
+ * function @deleted judges the claims that a manifest had when it was dropped, on any thread. It
+ * returns 0, TSR_EBUSY if the data must keep its time, or an error.
+ * TSR_EAGAIN: a disk is away, or the index is being checked. */
+struct chunk_trash_end {
+    CHUNK_REQ_FIELDS(chunk_trash_end);
+    int (*deleted)(void *arg, const struct chunk_id *manifest, const struct chunk_claim *claims,
+                   size_t count);
+    /* out */
+    bool unfinished; /* some such data is left for another call */
+};
+void chunk_trash_end(struct chunks *c, struct chunk_trash_end *req);
+/* Whether the trash has this manifest. Any thread, without waiting for a disk. */
+bool chunks_trash_has_manifest(struct chunks *c, const struct chunk_id *id);
+
 /* Notes whether another host needs these entries. A need for room takes such entries last, and a
  * purge ignores the mark. It lasts until the process ends. Any thread, without waiting for a disk.
  */

@@ -43,6 +43,10 @@ struct manifest_reason {
 int reason_find(struct chunks *chunks, struct meta_view *view, const struct chunk_id *manifest,
                 struct manifest_reason *out);
 void reason_free(struct manifest_reason *reason);
+/* Judges the @claims that a manifest had when it went to the trash. 0: a user has deleted its
+ * images, and all claims have ended. TSR_EBUSY: that is not so. */
+int reason_check_deleted(struct meta_view *view, const struct chunk_id *manifest,
+                         const struct chunk_claim *claims, size_t count);
 
 /* The claim of @image, as it is at @index of the log. */
 struct chunk_claim reason_claim_of(const struct image_data *image, uint64_t index);

@@ -81,7 +81,7 @@ static void spread_claims(struct disks *set, const struct chunk_id *manifest,
     struct chunk_store *working[DISKS_MAX];
     for (size_t to = disks_working(set, working); to > 0; to--) {
         for (size_t i = 0; i < holders->count; i++) {
-            claim_files_copy(holders->at[i]->store, working[to - 1], manifest);
+            claim_files_copy(holders->at[i]->store, working[to - 1], manifest, CLAIMS_OF_REPLICA);
         }
     }
 }

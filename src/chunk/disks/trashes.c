@@ -1,6 +1,8 @@
 /* The trashes and quarantines of all disks together. Each has its own (chunk/trash_store.h). */
 #include "chunk/disks/set.h"
 
+#include "chunk/claim_files.h"
+
 size_t disks_working(struct disks *set, struct chunk_store *out[DISKS_MAX])
 {
     struct disk_group all;
@@ -108,6 +110,9 @@ static int drain_item(struct disks *set, struct disk *disk, const struct file_li
     disks_members(set, &all);
     for (size_t i = 0; rv == TSR_ENOSPC && i < all.count; i++) {
         if (disk_takes(set, all.at[i], CHUNK_DATA)) {
+            if (item->kind == CHUNK_MANIFEST) {
+                claim_files_copy(disk->store, all.at[i]->store, &item->id, item->number);
+            }
             rv = trash_store_hand_over(disk->store, item, all.at[i]->store);
         }
     }

@@ -42,6 +42,7 @@ int env_try_open(struct host_env *e, struct err *err)
         .verified_max = TEST_VERIFIED_MAX,
         .reservation_ms = e->reservation_ms,
         .reserve_bytes = e->reserve_bytes,
+        .trash_keep_ms = e->trash_keep_ms,
     };
     rv = chunks_open(&o, &e->chunks, err);
     if (rv != 0) {

@@ -27,7 +27,7 @@ struct host_env {
     uint64_t id;
     struct chunks *chunks;
     int64_t reserve_bytes;
-    uint64_t reservation_ms;
+    uint64_t trash_keep_ms, reservation_ms;
 };
 
 extern unsigned env_closed; /* how often an index was closed */

@@ -1,12 +1,12 @@
 // Projects with their quotas and what they use. A member sees the own one.
 import { formatAddress } from './address.js';
-import { call, changeIdentity, frozen } from './api.js';
+import { call, changeIdentity, frozen, readList } from './api.js';
 import { button, smallButton } from './button.js';
 import { projectChooser } from './choose.js';
 import { ask } from './dialog.js';
 import { directory, projectName, readDirectory } from './directory.js';
 import { Failure, ifTaken } from './failure.js';
-import { readQuota } from './list.js';
+import { nameOf, readQuota } from './list.js';
 import { isAdmin, onForget, session } from './session.js';
 import { bones, breakable, copyButton, html, labelled, menu, nothing, problem, say, update } from './ui.js';
 import { bytes, count, number } from './words.js';
@@ -169,14 +169,34 @@ function rename({ id }) {
   ask({ title: `Rename ${before}`, text: nameField(before), yes: 'Rename', run });
 }
 
-const remove = (p) =>
+/** The images that the project is a member of, with the hidden ones. */
+async function sharedWith({ id }) {
+  const path = `/v2/images?visibility=offered:${encodeURIComponent(id)}&member_status=all&limit=1000`;
+  const lists = await Promise.all([path, `${path}&os_hidden=true`].map((list) => readList(list, 'images')));
+  return lists.flatMap((list) => list.items);
+}
+
+/** `images` is missing if they could not be read. */
+function endingShares(images) {
+  const NAMED = 20;
+  if (!images) {
+    return html`<p>All shares that it was given end.</p>`;
+  }
+  const names = images.slice(0, NAMED).map(nameOf).join(', ');
+  const more = images.length > NAMED ? `, and ${number(images.length - NAMED)} more` : '';
+  return images.length ? html`<p>Its share of ${count(images.length, 'image')} ends: ${names}${more}.</p>` : nothing;
+}
+
+async function remove(p) {
+  const shared = await optional(sharedWith(p));
   ask({
     title: `Delete project ${p.name}?`,
-    text: html`<p>Its users lose their roles on it, and their application credentials for it. Images are not deleted with it${p.usage?.images ? `: it owns ${count(p.usage.images, 'image')}, which only administrators can manage afterwards` : ''}.</p>`,
+    text: html`<p>Its users lose their roles on it, and their application credentials for it. Images are not deleted with it${p.usage?.images ? `: it owns ${count(p.usage.images, 'image')}, which only administrators can manage afterwards` : ''}.</p>${endingShares(shared)}`,
     yes: 'Delete',
     bad: true,
     run: (values, signal) => changeIdentity('DELETE', `/projects/${p.id}`, undefined, signal).finally(refresh),
   });
+}
 
 // ---- the screen -------------------------------------------------------------------------------
 

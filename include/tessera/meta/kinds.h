@@ -90,13 +90,15 @@
       FIELDS("state pool sha512 rbd_id temp refused missing proven restored_at", "error", "")) \
     X(PROJECT_PAIR, "project_pair", DIRECTORY, NEVER, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("source source_project source_name source_domain project stand_in reason name " \
-             "domain", "from", "")) \
+             "domain source_state", "from", "")) \
     X(MERGE_BASE, "merge_base", TASKS, WITH_IMAGE, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("source image promoted at", "", "")) \
     X(MIRROR_SOURCE, "mirror_source", TASKS, NEVER, DIR_ALONE, MATTERS, SILENT, \
       FIELDS("tags delay_ms seen_at ran way_back_at promoted_at handed_back", "", "")) \
     X(DELAY, "delay", TASKS, WITH_IMAGE, DIR_ALONE, ROUTINE, SILENT, \
       FIELDS("deleted_at image_version restored_at at disputed", "", "")) \
+    X(ENDED_SHARES, "ended_shares", TASKS, WITH_IMAGE, DIR_ALONE, MATTERS, SILENT, \
+      FIELDS("members", "", "")) \
     X(JOB, "job", DIRECTORY, NEVER, DIR_ALONE, MATTERS, TOLD(tell_rebalance), \
       FIELDS("state plan targets begun_at by bytes at", "", "")) \
     X(SCRUB, "scrub", DIRECTORY, NEVER, DIR_ALONE, ROUTINE, TOLD(tell_scrub), \
@@ -110,7 +112,7 @@
     X(EVENT, "event", EVENTS, NEVER, DIR_ALONE, ROUTINE, SILENT, \
       FIELDS("event at kind object user user_id project project_id request_id host owner count " \
              "task properties changed images disk reason index next cluster " \
-             "busy_images busy_cluster", \
+             "copy_of busy_images busy_cluster", \
              "text owner_text parts detail fields memory", "")) \
     \
     /* A cache's certificate is of no use without the authority's key, so it must join again. */ \

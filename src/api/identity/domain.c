@@ -162,7 +162,7 @@ void ident_domain_update(struct api_req *r)
 }
 
 /* Checks that the domain's projects may go, and adds the commands that delete their application
- * credentials, which users of other domains may have too. False: the reply was made. */
+ * credentials, which users of other domains may have too. False: as for ident_shares_ended. */
 static bool end_projects(struct api_req *r, const char *domain, json_t *commands)
 {
     json_auto_t *projects = NULL;
@@ -185,7 +185,7 @@ static bool end_projects(struct api_req *r, const char *domain, json_t *commands
             return false;
         }
     }
-    return true;
+    return ident_shares_ended(r, projects);
 }
 
 /* Deletes the domain with its users and projects. Their images stay, and belong to projects on

@@ -187,6 +187,10 @@ bool ident_project_tags_ok(struct api_req *r, const json_t *given);
 /* The project of the request if the caller may see it. NULL: the reply was made. */
 json_t *ident_project_read(struct api_req *r, const char *action);
 
+/* identity/shares.c. Whether the @projects, an array of records, are members of no image. Otherwise
+ * some of their shares are ended, and the request is then handled again; or the reply was made. */
+bool ident_shares_ended(struct api_req *r, const json_t *projects);
+
 /* identity/extra.c */
 /* Stores the properties of @given that are no fields of users, projects and domains in @record, and
  * removes those that are null. @own: fields that only this kind has, with NULL at the end, or

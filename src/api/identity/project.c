@@ -460,7 +460,8 @@ void ident_project_delete(struct api_req *r)
     if (record == NULL || !ident_deletable(r, DIR_PROJECT, record)) {
         return;
     }
-    struct meta_view *view = api_view(r);
+    json_auto_t *projects = json_pack("[O]", record);
+    struct meta_view *view = ident_shares_ended(r, projects) ? api_view(r) : NULL;
     if (view == NULL) {
         return;
     }

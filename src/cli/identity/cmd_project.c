@@ -5,6 +5,7 @@
 #include "cli/identity/commands.h"
 #include "cli/identity/directory.h"
 #include "cli/identity/loss.h"
+#include "cli/image/images.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/need.h"
@@ -221,8 +222,10 @@ int cmd_project_create(struct cli *cli)
 struct deletion {
     struct directory d;
     bool keep_images;
-    json_t *project; /* borrowed from the selection */
-    int64_t images;  /* -1: it is unknown */
+    json_t *project;   /* borrowed from the selection */
+    int64_t images;    /* -1: it is unknown */
+    json_t *shares;    /* {image id: name} of those that are shared with it */
+    bool shares_known; /* the user sees all images, and they could be listed */
     bool ends_administration;
 };
 
@@ -252,6 +255,23 @@ static int count_images(struct cli *cli, struct deletion *deletion, const char *
     return rv;
 }
 
+static int note_share(struct cli *cli, json_t *image, void *shares)
+{
+    (void)cli;
+    json_set_str(shares, json_str_or(image, "id", ""), json_str_or(image, "name", ""));
+    return CLI_OK;
+}
+
+/* The administrator of a domain may delete its projects, but sees no other project's images. */
+static void find_shares(struct cli *cli, struct deletion *deletion, const char *id)
+{
+    char query[DIRECTORY_PATH];
+    (void)snprintf(query, sizeof(query), "visibility=offered:%s&member_status=all", id);
+    json_object_clear(deletion->shares);
+    deletion->shares_known = directory_is_admin(cli) &&
+                             images_walk_both(cli, query, note_share, deletion->shares) == CLI_OK;
+}
+
 static int select_project(struct change *c)
 {
     struct deletion *deletion = c->arg;
@@ -264,10 +284,50 @@ static int select_project(struct change *c)
     deletion->project = project;
     deletion->ends_administration =
         loss_ends_administration(c->cli, &(struct loss){.project_id = id});
-    json_t *facts =
-        json_pack("[O,I,b]", project, (json_int_t)deletion->images, deletion->ends_administration);
+    find_shares(c->cli, deletion, id);
+    json_t *facts = json_pack("[O,I,b,o]", project, (json_int_t)deletion->images,
+                              deletion->ends_administration, json_copy(deletion->shares));
     change_add(c, id, project, tsr_need(facts), "project %s", c->cli->argv[0]);
     return CLI_OK;
+}
+
+static void ask_about_shares(struct change *c, const struct deletion *deletion)
+{
+    enum { NAMED_MAX = 20 };
+    char count[COUNT_TEXT];
+    size_t all = json_object_size(deletion->shares), named = 0;
+    const char *id;
+    json_t *name;
+    if (!deletion->shares_known) {
+        change_question(c, CHANGE_NEEDS_YES, "It ends all shares that the project was given.");
+    } else if (all > 0) {
+        change_question(c, CHANGE_NEEDS_YES, "It ends the project's share of %s:",
+                        str_count(count, (int64_t)all, "image"));
+    }
+    json_object_foreach(deletion->shares, id, name)
+    {
+        char_auto_t *safe = print_safe(json_string_value(name));
+        if (named++ == NAMED_MAX) {
+            change_question(c, CHANGE_NEEDS_YES, "  and %zu more", all - NAMED_MAX);
+            return;
+        }
+        change_question(c, CHANGE_NEEDS_YES, "  %s  %s", id, safe);
+    }
+}
+
+static void tell_shares(const struct deletion *deletion)
+{
+    const char *id;
+    json_t *name;
+    (void)fflush(stdout);
+    if (!deletion->shares_known) {
+        (void)fputs("tessera: note that this ends the project's shares, if it had any\n", stderr);
+    }
+    json_object_foreach(deletion->shares, id, name)
+    {
+        char_auto_t *safe = print_safe(json_string_value(name));
+        (void)fprintf(stderr, "tessera: image \"%s\" (%s) is no longer shared with it\n", safe, id);
+    }
 }
 
 static void ask_deletion(struct change *c)
@@ -284,6 +344,7 @@ static void ask_deletion(struct change *c)
                         deletion->images > 0 ? str_count(count, deletion->images, "image")
                                              : "its images");
     }
+    ask_about_shares(c, deletion);
     if (deletion->ends_administration) {
         change_question(c, CHANGE_NEEDS_YES, LOSS_LAST_ADMINISTRATOR);
     }
@@ -293,6 +354,9 @@ static int delete_project(struct change *c, json_t *project)
 {
     const struct deletion *deletion = c->arg;
     int rv = directory_delete(c, "project", project);
+    if (rv == CLI_OK) {
+        tell_shares(deletion);
+    }
     if (rv == CLI_OK && deletion->ends_administration) {
         (void)fputs("tessera: warning: " LOSS_LAST_ADMINISTRATOR "\n", stderr);
     }
@@ -303,7 +367,8 @@ int cmd_project_delete(struct cli *cli)
 {
     static const struct change_verb verb = {
         .done = "deleted", .select = select_project, .show = ask_deletion, .act = delete_project};
-    struct deletion deletion = {0};
+    json_auto_t *shares = tsr_need(json_object());
+    struct deletion deletion = {.shares = shares};
     const char *domain = cli_option(cli, "--domain");
     change_auto_t c = {.cli = cli, .verb = &verb, .arg = &deletion, .yes = cli_flag(cli, "--yes")};
     deletion.keep_images = cli_flag(cli, "--keep-images");

@@ -38,7 +38,8 @@ const struct cli_command cli_identity_commands[] = {
         .operands = "PROJECT",
         .group = CLI_GROUP_ACCESS,
         .help = "Delete a project",
-        .details = "The command refuses a project that still owns images. Its users remain.",
+        .details = "The command refuses a project that still owns images. The images that were "
+                   "shared with it lose it as a member. Its users remain.",
         .options = CLI_OPTIONS(CLI_FLAG("--keep-images", "Delete it anyway, and leave its images"),
                                CLI_VALUE("--domain", "D", "Use this domain instead of Default"),
                                CLI_FLAG("--yes", "Do not ask")),

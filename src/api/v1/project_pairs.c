@@ -10,8 +10,9 @@
 
 enum { PAGE = 1000, SOURCE_MAX = 64, TEXT_MAX = 1024 };
 
-static const char *const texts[] = {"source",        "from",    "source_project", "source_name",
-                                    "source_domain", "project", "stand_in",       "reason"};
+static const char *const texts[] = {"source",      "from",          "source_project",
+                                    "source_name", "source_domain", "project",
+                                    "stand_in",    "reason",        "source_state"};
 
 static json_t *copy_fields(const json_t *from)
 {

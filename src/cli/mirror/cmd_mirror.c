@@ -218,6 +218,7 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
         settle_versions(mi);
         mirror_find_reopened(mi);
         mirror_settle_rivals(mi);
+        mirror_tell_departed(mi);
     }
     if (rv == 0 && mi->promote && !atomic_load(&mi->m.stopped)) {
         rv = mirror_find_unserved(mi, err);

@@ -70,6 +70,10 @@ static const char *reason_of(const json_t *pair)
         {"disputed", "the existing copies or pairs disagree"},
         {"deleted", "its partner was deleted"},
     };
+    if (has(pair, "source_state", "deleted") && !has(pair, "reason", "deleted") &&
+        json_str(pair, "project") != NULL) {
+        return "deleted at the source, but its partner reads copies";
+    }
     for (size_t i = 0; i < array_len(texts); i++) {
         if (has(pair, "reason", texts[i][0])) {
             return texts[i][1];

@@ -23,6 +23,7 @@ void migration_init(struct migration *m)
 {
     (void)signal(SIGPIPE, SIG_IGN); /* between the two transfers of an image */
     m->former_ids = json_object();
+    m->unlisted = json_object();
     m->pair_notes = json_array();
     m->unknown = json_object();
     m->deleted = json_array();
@@ -44,6 +45,7 @@ void migration_free(struct migration *m)
     json_decref(m->history);
     json_decref(m->projects);
     json_decref(m->former_ids);
+    json_decref(m->unlisted);
     json_decref(m->pair_notes);
     json_decref(m->unknown);
     json_decref(m->deleted);

@@ -50,6 +50,7 @@ struct migration {
     json_t *partners;   /* the same for the stored pairs alone, as the run has found them */
     json_t *former_ids; /* the same by the ids that copies got before their project was paired */
     json_t *unknown;    /* projects that have no partner in Tessera: {id: name} */
+    json_t *unlisted;   /* {id: true} of the paired projects that the source no longer lists */
     json_t *pair_notes; /* as in struct pairing */
     json_t *history;    /* the source's {generation, continues}; NULL for a Glance */
     bool confines;      /* public images end at their domain at the source, but not here */

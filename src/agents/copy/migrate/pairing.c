@@ -16,6 +16,7 @@ static json_t *stand_in_for(const char *id, const json_t *ours)
 void pairing_set(json_t *pair, const char *project, const char *reason, const json_t *ours)
 {
     json_set_str(pair, "reason", reason);
+    json_object_del(pair, "source_state"); /* that was about the former partner */
     if (project != NULL) {
         json_set_str(pair, "project", project);
         json_object_del(pair, "stand_in");
@@ -356,6 +357,7 @@ static void pair_by_name(const struct search *s, const char *theirs, const json_
 {
     json_t *pair = pairing_entry(s->p, theirs);
     const char *ours = namesake(s->our_names, project);
+    json_object_del(pair, "source_state"); /* a restore has brought it back */
     note_name(pair, "source_name", json_str(project, "name"));
     note_name(pair, "source_domain", json_str(project, "domain"));
     if (ours == NULL || !has_reason(pair, "missing") || json_bool(s->taken, ours, false)) {
@@ -384,6 +386,7 @@ static void check_partner(const struct search *s, json_t *pair)
     if (project != NULL && json_obj(s->p->ours, project) == NULL) {
         json_set_str(pair, "stand_in", project);
         json_set_str(pair, "reason", "deleted");
+        json_object_del(pair, "source_state");
         json_object_del(pair, "project");
     }
 }

@@ -235,6 +235,8 @@ static void use_pairs(struct migration *m, const struct pairing *p, bool returni
         pairing_add_former(pair, p->ours, m->former_ids);
         if (json_str(pair, "project") == NULL) {
             json_set_str(m->unknown, id, json_str_or(pair, "source_name", id));
+        } else if (json_object_size(p->theirs) > 0 && json_obj(p->theirs, id) == NULL) {
+            json_set_bool(m->unlisted, id, true);
         }
     }
 }

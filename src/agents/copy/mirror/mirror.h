@@ -109,6 +109,10 @@ static inline struct mirror *mirror_of(const struct worker *w)
     return container_of(w->m, struct mirror, m);
 }
 
+/* departed.c: adds a note for each project that was deleted at the source while its partner can
+ * read a copy, and stores that in the pair. */
+void mirror_tell_departed(struct mirror *mi);
+
 /* marks.c: calls @fn for each image that the site mirrors or has promoted. */
 int mirror_each_mark(struct site_link *link, void (*fn)(void *arg, const json_t *mark), void *arg,
                      struct err *err);

@@ -271,6 +271,17 @@ static int protect_failure(const struct caller *caller, json_t *event)
     return json_object_set_new(event, "text", text) == 0 ? 1 : TSR_ENOMEM;
 }
 
+/* The owner of a copy may have got it from somebody else, and never have seen its original. */
+static int protect_original(struct meta_view *view, const struct caller *caller, json_t *event)
+{
+    struct trace t = {.id = json_str(event, "copy_of")};
+    int seen = image_all_visible(caller) ? 1 : may_trace(view, caller, &t, ACT_SHOW);
+    if (seen == 0) {
+        (void)json_object_del(event, "copy_of");
+    }
+    return seen < 0 ? seen : 1;
+}
+
 /* The event names a member, and only the present owner sees all members. */
 static int members_seen(struct meta_view *view, const struct caller *caller, const struct trace *t)
 {
@@ -325,6 +336,9 @@ int image_event_visible(struct meta_view *view, const struct caller *caller, jso
     }
     if (is(kind, "image.updated") && caller->properties != NULL) {
         return protect_update(view, caller, event, t.id);
+    }
+    if (json_str(event, "copy_of") != NULL) {
+        return protect_original(view, caller, event);
     }
     return is(kind, "image.upload_failed") ? protect_failure(caller, event) : 1;
 }

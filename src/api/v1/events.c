@@ -104,6 +104,13 @@ static json_t *event_shown(struct meta_view *view, const json_t *event, const ch
     if (project != NULL) {
         (void)json_set_str(out, "text", text_for_owner(event));
     }
+    const char *original = json_str(event, "copy_of");
+    if (original != NULL) {
+        json_t *text =
+            json_sprintf("%s It is a copy of image %s.", json_str_or(out, "text", ""), original);
+        (void)json_object_set_new(out, "text", text);
+        (void)json_set_str(out, "copy_of", original);
+    }
     for (size_t i = 0; i < array_len(texts); i++) {
         bool hidden = !own || (project != NULL && strcmp(texts[i], "host") == 0);
         (void)json_set_str(out, texts[i], hidden ? NULL : json_str(event, texts[i]));

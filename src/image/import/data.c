@@ -81,6 +81,7 @@ static int activate(struct import_job *job, struct err *err)
     struct import_unpack *u = &job->unpack;
     struct activation a = {.op = "import.finish", .properties = u->properties, .patient = true};
     (void)err;
+    a.copy_of = import_is_copy(job) ? job->staged.image : NULL;
     if (u->record != NULL && json_object_set(u->properties, IMPORT_RECORD, u->record) != 0) {
         return TSR_ENOMEM;
     }

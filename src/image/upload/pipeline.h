@@ -117,7 +117,8 @@ struct activation {
     unsigned attempt;   /* how many of these ids are used up */
     json_t
         *properties; /* to set, or to remove if empty; may be NULL. It must outlive the pipeline. */
-    bool patient;    /* no client waits, so the command is repeated until its outcome is known */
+    const char *copy_of; /* for events: the id of the original, or NULL. It must outlive it, too. */
+    bool patient; /* no client waits, so the command is repeated until its outcome is known */
 };
 void pipeline_activate(struct pipeline *p, const struct activation *activation);
 

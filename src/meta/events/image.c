@@ -146,6 +146,17 @@ static void tell_changed(const struct event_change *c, const struct event_object
     }
 }
 
+/* The command that activates a copy names its original. It may be a part of a batch. */
+static const char *original_in(const json_t *cmd)
+{
+    const char *id = json_str(cmd, "copy_of");
+    const json_t *batch = json_arr(cmd, "commands");
+    for (size_t i = 0; id == NULL && i < json_array_size(batch); i++) {
+        id = json_str(json_array_get(batch, i), "copy_of");
+    }
+    return id;
+}
+
 /* The state of the image's data has changed. */
 static void tell_status(const struct event_change *c, const struct event_object *o,
                         const char *name)
@@ -159,6 +170,9 @@ static void tell_status(const struct event_change *c, const struct event_object 
     } else if (image_status_in(c->old, IMAGE_DEACTIVATED)) {
         event_tell(c, "image.reactivated", o, "Image \"%s\" was reactivated.", name);
     } else if (image_status_in(c->next, IMAGE_ACTIVE)) {
+        if (original_in(c->cmd) != NULL) { /* the text lacks it, because not all may see it */
+            (void)json_set_str(o->fields, "copy_of", original_in(c->cmd));
+        }
         event_tell(c, "image.uploaded", o, "Image \"%s\" has its data and can be used.", name);
     } else if (image_status_in(c->next, IMAGE_QUEUED)) {
         if (why != NULL && strlen(why) < NOTE_TEXT) {
@@ -201,6 +215,7 @@ void event_of_image(const struct event_change *c)
                              .image = image,
                              .fields = json_object(),
                              .audited = changes_access(c->old, c->next) ||
+                                        original_in(c->cmd) != NULL ||
                                         version_step(c->old, c->next) != NULL};
     put_values(c, o.fields);
     event_name(o.name != NULL && o.name[0] != '\0' ? o.name : o.id, name);

@@ -143,7 +143,8 @@ static bool lacks(const struct meta_text *row, const char *text)
     return text != NULL && memmem(row->text, row->size, text, strlen(text)) == NULL;
 }
 
-/* An event of a warning lists the images that its text names. */
+/* An event of a warning lists the images that its text names, and that of a copy has its original.
+ */
 static bool names_image(const json_t *event, const char *id)
 {
     const json_t *object = json_obj(event, "object"), *images = json_arr(event, "images");
@@ -154,7 +155,8 @@ static bool names_image(const json_t *event, const char *id)
         }
     }
     return strcmp(json_str_or(object, "type", ""), "image") == 0 &&
-           strcmp(json_str_or(object, "id", ""), id) == 0;
+           (strcmp(json_str_or(object, "id", ""), id) == 0 ||
+            strcmp(json_str_or(event, "copy_of", ""), id) == 0);
 }
 
 /* Adds the row if the query asks for it. False: all further rows are too old. */

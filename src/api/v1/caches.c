@@ -3,9 +3,12 @@
 
 #include "api/v1/cluster.h"
 #include "tessera/model/image_status.h"
+#include "tessera/base/need.h"
 #include "tessera/base/str.h"
+#include "tessera/identity/rules.h"
 #include "tessera/image/visible.h"
 #include "tessera/meta.h"
+#include "tessera/meta/soft_delete.h"
 
 enum { TEXT_MAX = 255 };
 
@@ -26,6 +29,25 @@ static int find_tagged(struct api_req *r, struct meta_view *view, const char *ta
     return rv != 0 ? rv : more ? TSR_ETOOBIG : image_visible_filter(view, &r->caller, *out);
 }
 
+/* A cache that was off at the deletion of an image still has its data, and any part matters then.
+ */
+static int find_held(struct api_req *r, struct meta_view *view, const char *id, json_t **out,
+                     struct err *err)
+{
+    json_auto_t *known = NULL;
+    int rv = image_find(view, &r->caller, id, ACT_SHOW, out, err);
+    if (rv != TSR_ENOENT ||
+        (soft_delete_get(view, id, &known) != 0 && !meta_image_deleted(view, id))) {
+        return rv;
+    }
+    known = known != NULL ? known : tsr_need(json_pack("{s:s}", "id", id));
+    if (!image_all_visible(&r->caller) && !policy_image_certain(&r->caller, ACT_SHOW, known)) {
+        return rv;
+    }
+    *out = tsr_need(json_pack("{s:s,s:b}", "id", id, "any_part", true));
+    return 0;
+}
+
 /* GET /v1/caches; with ?image= or ?tag= only those that hold such an image. */
 static void caches_list(struct api_req *r)
 {
@@ -41,7 +63,7 @@ static void caches_list(struct api_req *r)
     struct err err = {0};
     json_t *images = NULL, *record = NULL;
     int rv = image == NULL ? find_tagged(r, view, tag, &images)
-             : tag == NULL ? image_find(view, &r->caller, image, ACT_SHOW, &record, &err)
+             : tag == NULL ? find_held(r, view, image, &record, &err)
                            : err_set(&err, TSR_EINVAL, "Give either image or tag.");
     meta_view_close(view);
     json_t *args =

@@ -362,11 +362,15 @@ int cmd_backup_show(struct cli *cli)
     struct err err = {0};
     json_auto_t *facts = NULL;
     int64_t size = 0;
+    const char *image = cli_option(cli, "--image");
     if (cli->argc != 1) {
         return CLI_USAGE;
     }
     if (is_directory(cli->argv[0])) {
-        return cmd_backup_show_directory(cli);
+        return image != NULL ? cmd_backup_show_image(cli, image) : cmd_backup_show_directory(cli);
+    }
+    if (cli_needs(image != NULL, "--image", "a directory of backups")) {
+        return CLI_USAGE;
     }
     int fd = user_file_read(cli->argv[0], &size);
     if (fd < 0) {

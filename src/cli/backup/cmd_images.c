@@ -1,4 +1,5 @@
-/* tessera backup images: the images of one backup, with their owners. It needs no cluster. */
+/* Which images are in which backups: tessera backup images, and backup show --image. Neither needs
+ * a cluster. */
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,6 +12,7 @@
 #include "cli/image/short_id.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
+#include "tessera/base/id.h"
 #include "tessera/base/need.h"
 #include "tessera/base/quote.h"
 #include "tessera/base/str.h"
@@ -18,6 +20,7 @@
 struct contents {
     char file[USER_FILE_ROOM];
     char name[USER_FILE_ROOM]; /* of that file in its directory of backups */
+    const char *only;          /* the id of the one image that is wanted, or NULL */
     bool with_data;            /* the file is in a directory with image data */
     json_t *images;            /* by id */
     json_t *projects;          /* their names by id; an external Keystone's are in no backup */
@@ -48,7 +51,9 @@ static bool note_record(void *arg, const struct backup_record *record)
     struct contents *c = arg;
     if (record->db == STREAM_DB_IMAGE) {
         json_auto_t *image = json_parse(record->text, record->size);
-        note_image(c, image);
+        if (c->only == NULL || str_ieq(json_str_or(image, "id", ""), c->only)) {
+            note_image(c, image);
+        }
     } else if (strcmp(record->kind, "project") == 0) {
         json_auto_t *project = json_parse(record->text, record->size);
         json_set_str(c->projects, json_str_or(project, "id", ""), json_str(project, "name"));
@@ -56,11 +61,10 @@ static bool note_record(void *arg, const struct backup_record *record)
     return true;
 }
 
-static int mark_lacking(struct contents *c, const struct backup_dir *dir, struct err *err)
+static int mark_lacking(struct contents *c, struct backup_survey *survey, struct err *err)
 {
-    backup_survey_auto_t survey = {.dir = dir};
     json_auto_t *lacking = NULL;
-    int rv = backup_survey_lacking(&survey, c->name, &lacking, err);
+    int rv = backup_survey_lacking(survey, c->name, &lacking, err);
     for (size_t i = 0; i < json_array_size(lacking); i++) {
         const char *id = json_str_or(json_array_get(lacking, i), "id", "");
         json_set_str(json_obj(c->images, id), "data", "lacking");
@@ -101,8 +105,9 @@ static int read_contents(struct contents *c, struct err *err)
     if (is_dir && (rv = find_newest(&dir, c, err)) != 0) {
         return rv;
     }
+    backup_survey_auto_t survey = {.dir = &dir};
     rv = backup_facts_each_record(c->file, note_record, c, err);
-    return rv != 0 ? rv : mark_lacking(c, &dir, err);
+    return rv != 0 ? rv : mark_lacking(c, &survey, err);
 }
 
 static json_t *list_with_owners(const struct contents *c)
@@ -186,4 +191,108 @@ int cmd_backup_images(struct cli *cli)
     }
     print_images(list);
     return CLI_OK;
+}
+
+/* --- the backups of one image --------------------------------------------------------------- */
+
+struct search {
+    const char *path, *id;
+    struct backup_survey *survey; /* NULL: the directory has no image data */
+    json_t *holders, *unreadable;
+};
+
+static void search_backup(const struct search *s, const json_t *backup)
+{
+    struct err err = {0};
+    json_auto_t *images = tsr_need(json_object()), *projects = tsr_need(json_object());
+    struct contents c = {.only = s->id, .images = images, .projects = projects};
+    c.with_data = s->survey != NULL && !json_bool(backup, "metadata_only", false);
+    (void)str_copy(c.name, sizeof(c.name), json_str_or(backup, "file", ""));
+    json_auto_t *file = tsr_need(json_sprintf("%s/%s", s->path, c.name));
+    int rv = json_bool(backup, "whole", false)
+                 ? backup_facts_each_record(json_string_value(file), note_record, &c, &err)
+                 : err_set(&err, TSR_ECORRUPT, "%s", json_str_or(backup, "error", "unreadable"));
+    if (rv == 0 && c.with_data && json_object_size(images) > 0) {
+        rv = mark_lacking(&c, s->survey, &err);
+    }
+    json_auto_t *list = list_with_owners(&c);
+    if (rv != 0) {
+        json_array_append_new(s->unreadable,
+                              json_pack("{s:s,s:s}", "file", c.name, "error", err.msg));
+    } else if (json_array_size(list) > 0) {
+        json_array_append_new(s->holders, json_pack("{s:s,s:s?,s:O}", "file", c.name, "made_at",
+                                                    json_str(backup, "made_at"), "image",
+                                                    json_array_get(list, 0)));
+    }
+}
+
+static int search_directory(struct search s, struct err *err)
+{
+    backup_dir_auto_t dir = {.lock = -1};
+    backup_survey_auto_t survey = {.dir = &dir};
+    json_auto_t *backups = NULL;
+    s.survey = backup_dir_is(s.path) ? &survey : NULL;
+    int rv = s.survey != NULL ? backup_dir_open(&dir, s.path, BACKUP_DIR_READ, err) : 0;
+    if (rv == 0) {
+        rv = s.survey != NULL ? backup_kept_list_all(&dir, &backups, err)
+                              : backup_order_list(s.path, &backups, err);
+    }
+    if (rv == 0 && json_array_size(backups) == 0) {
+        return err_set(err, TSR_ENOENT, "it holds no backup");
+    }
+    for (size_t i = 0; rv == 0 && i < json_array_size(backups); i++) {
+        search_backup(&s, json_array_get(backups, i));
+    }
+    return rv;
+}
+
+static void print_holders(const struct search *s)
+{
+    static const char *const titles[] = {"FILE!", "MADE AT", "NAME", "STATUS", "DATA"};
+    if (json_array_size(s->holders) == 0) {
+        (void)printf("No backup%s has image %s.\n",
+                     json_array_size(s->unreadable) > 0 ? " that can be read" : "", s->id);
+        return;
+    }
+    struct table *t = table_new(titles, array_len(titles));
+    for (size_t i = 0; i < json_array_size(s->holders); i++) {
+        const json_t *holder = json_array_get(s->holders, i), *image = json_obj(holder, "image");
+        const char *cells[] = {json_str(holder, "file"), json_str_or(holder, "made_at", "-"),
+                               json_str_or(image, "name", "-"), json_str_or(image, "status", "-"),
+                               json_str(image, "data")};
+        table_row(t, cells);
+    }
+    table_print(t);
+}
+
+int cmd_backup_show_image(struct cli *cli, const char *id)
+{
+    char shown[USER_FILE_ROOM];
+    struct err err = {0};
+    json_auto_t *holders = tsr_need(json_array()), *unreadable = tsr_need(json_array());
+    struct search s = {
+        .path = cli->argv[0], .id = id, .holders = holders, .unreadable = unreadable};
+    if (!uuid_valid(id)) {
+        (void)fputs("tessera: --image takes the whole ID of an image\n", stderr);
+        return CLI_USAGE;
+    }
+    if (search_directory(s, &err) != 0) {
+        (void)fprintf(stderr, "tessera: %s: %s\n", quote_log(s.path, shown, sizeof(shown)),
+                      err.msg);
+        return CLI_FAILED;
+    }
+    if (cli->json) {
+        json_auto_t *out = json_pack("{s:O,s:O}", "backups", holders, "unreadable", unreadable);
+        print_json(out);
+    } else {
+        print_holders(&s);
+    }
+    (void)fflush(stdout);
+    for (size_t i = 0; i < json_array_size(unreadable); i++) {
+        const json_t *backup = json_array_get(unreadable, i);
+        (void)fprintf(stderr, "tessera: %s may have the image, but cannot be read: %s\n",
+                      quote_log(json_str_or(backup, "file", ""), shown, sizeof(shown)),
+                      json_str_or(backup, "error", ""));
+    }
+    return json_array_size(unreadable) > 0 ? CLI_FAILED : CLI_OK;
 }

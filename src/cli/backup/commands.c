@@ -67,6 +67,8 @@ const struct cli_command cli_backup_commands[] = {
         .help = "Verify a backup and show what it contains",
         .details = "This needs no cluster. For a directory with image data, it lists the backups "
                    "as `backup verify --quick` does.",
+        .options = CLI_OPTIONS(
+            CLI_VALUE("--image", "ID", "List the backups in the directory that have this image")),
         .examples = CLI_EXAMPLES("tessera backup show tessera.backup"),
         .run = cmd_backup_show,
     },

@@ -11,6 +11,7 @@ int cmd_backup_create(struct cli *cli);
 int cmd_backup_schedule(struct cli *cli);
 int cmd_backup_show(struct cli *cli);
 int cmd_backup_show_directory(struct cli *cli);
+int cmd_backup_show_image(struct cli *cli, const char *id);
 int cmd_backup_images(struct cli *cli);
 int cmd_backup_verify(struct cli *cli);
 /* Fails if a copy of the open directory could replace a good file with a bad one, or drop data of

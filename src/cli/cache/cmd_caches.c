@@ -4,6 +4,7 @@
 
 #include "cli/cache/commands.h"
 #include "cli/change.h"
+#include "cli/health/event_image.h"
 #include "cli/terminal/table.h"
 #include "tessera/base/assert.h"
 #include "tessera/base/buf.h"
@@ -93,11 +94,30 @@ static void print_caches(const json_t *caches)
     explain_troubles(caches);
 }
 
+/* Hosts keep the reports in memory, so after a restart they know nothing of a cache that is off. */
+static int name_unheard(struct cli *cli, const char *zone)
+{
+    json_auto_t *answer = NULL;
+    int rv = cli_call(cli, "GET", "/v1/caches", NULL, &answer);
+    const json_t *caches = json_arr(answer, "caches");
+    for (size_t i = 0; rv == CLI_OK && i < json_array_size(caches); i++) {
+        const json_t *cache = json_array_get(caches, i);
+        if (json_str(cache, "last_seen") == NULL &&
+            (zone == NULL || strcmp(json_str_or(cache, "zone", ""), zone) == 0)) {
+            char_auto_t *name = print_safe(json_str_or(cache, "name", ""));
+            (void)fprintf(
+                stderr, "tessera: cache %s may hold the image too: this host has no report of it\n",
+                name);
+        }
+    }
+    return rv;
+}
+
 static int read_caches(struct cli *cli, const char *image, const char *tag, json_t **out)
 {
     if (image != NULL) {
         char id[CLI_IMAGE_ID];
-        int rv = cli_find_image(cli, image, id);
+        int rv = event_image_find(cli, image, id);
         return rv == CLI_OK ? cache_get(cli, "/v1/caches?image=", id, out) : rv;
     }
     return tag != NULL ? cache_get(cli, "/v1/caches?tag=", tag, out)
@@ -133,7 +153,8 @@ int cmd_cache_list(struct cli *cli)
     } else {
         print_caches(caches);
     }
-    return rv;
+    (void)fflush(stdout);
+    return image != NULL ? name_unheard(cli, zone) : rv;
 }
 
 int cmd_cache_remove(struct cli *cli)

@@ -7,7 +7,8 @@ const struct cli_command cli_cache_commands[] = {
         .help = "List the caches on hypervisors, and their troubles",
         .options = CLI_OPTIONS(
             CLI_VALUE("--zone", "ZONE", "List only the caches in this zone"),
-            CLI_VALUE("--image", "IMAGE", "List only those that hold this image"),
+            CLI_VALUE("--image", "IMAGE",
+                      "List only those that hold this image, or any part of it if it is deleted"),
             CLI_VALUE("--tag", "TAG", "List only those that hold an image with this tag")),
         .examples = CLI_EXAMPLES("tessera cache list", "tessera cache list --image debian-12"),
         .run = cmd_cache_list,

@@ -71,6 +71,26 @@ static void check_versions(struct doctor *d, const json_t *hosts, const json_t *
     }
 }
 
+/* A cache must run this release before the hosts get the next one. */
+static void check_cache_versions(struct doctor *d, const json_t *self)
+{
+    json_auto_t *answer = NULL;
+    const char *own = version_of(self);
+    (void)connection_try(&d->cli->conn, "GET", "/v1/caches", NULL, &answer);
+    const json_t *caches = json_arr(answer, "caches");
+    for (size_t i = 0; i < json_array_size(caches); i++) {
+        const json_t *cache = json_array_get(caches, i);
+        const char *version = json_str_or(cache, "version", "");
+        if (version[0] != '\0' && strverscmp(version, own) < 0) {
+            doctor_find(d, "VERSIONS_DIFFER",
+                        "Finish the upgrade: install the newer version on that hypervisor, and "
+                        "restart its cache.",
+                        "cache %s runs version %s, this host %s", json_str_or(cache, "name", "?"),
+                        version, own);
+        }
+    }
+}
+
 /* "https://host:9292/x" -> "host:9292" */
 static void address_in(const char *url, char out[300])
 {
@@ -155,6 +175,9 @@ static void check_cluster(struct doctor *d, const json_t *status)
     check_address(d, status);
     doctor_virtual_probe(d, hosts);
     check_versions(d, hosts, self);
+    if (self != NULL && !cmd_status_is_cache(status)) {
+        check_cache_versions(d, self);
+    }
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const json_t *h = json_array_get(hosts, i);
         if (h != self && strcmp(json_str_or(h, "state", ""), "up") == 0) {

@@ -233,8 +233,10 @@ static json_t *values_by_key(json_t *object)
 static bool holds_any(const json_t *summary, const json_t *images)
 {
     for (size_t i = 0; i < json_array_size(images); i++) {
-        if (json_bool(json_obj(summary, "complete"),
-                      json_str_or(json_array_get(images, i), "id", ""), false)) {
+        const json_t *image = json_array_get(images, i);
+        const json_t *complete =
+            json_object_get(json_obj(summary, "complete"), json_str_or(image, "id", ""));
+        if (json_is_true(complete) || (complete != NULL && json_bool(image, "any_part", false))) {
             return true;
         }
     }
@@ -243,7 +245,7 @@ static bool holds_any(const json_t *summary, const json_t *images)
 
 /* Lists the caches by name, including those that were removed recently, unless a new cache has
  * taken the name. Args: holding (optional), records of images. With it, only the caches that have
- * all data of one of these images are listed. */
+ * all data of one of these images are listed, or some of it if the record has `any_part`. */
 void caches_op_list(struct cluster_op *op)
 {
     struct cluster *c = op->c;

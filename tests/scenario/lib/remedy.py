@@ -31,12 +31,12 @@ def on(cluster, name, *words, **options):
     return tessera(*words, socket=cluster.host(name)["admin_socket"], **options)
 
 
-def on_terminal(cluster, name, *words, answer=b"yes\n"):
+def on_terminal(cluster, name, *words, answer=b"yes\n", **options):
     """As on(), with an operator who gives this answer to a question."""
     ours, theirs = pty.openpty()
     try:
         os.write(ours, answer)
-        return on(cluster, name, *words, stdin=theirs)
+        return on(cluster, name, *words, stdin=theirs, **options)
     finally:
         os.close(ours)
         os.close(theirs)

@@ -870,7 +870,7 @@ paths:
       security:
       - {token: [admin]}
       parameters:
-      - {name: image, in: query, schema: {type: string}, description: Only caches that hold this image.}
+      - {name: image, in: query, schema: {type: string}, description: 'Only caches that hold this image. For a deleted one, those whose last report had any part of it.'}
       - {name: tag, in: query, schema: {type: string}, description: Only caches that hold an image with this tag.}
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Caches'}}}}
@@ -3964,6 +3964,7 @@ components:
         source_domain: {type: string}
         project: {type: string, description: The partner here. A pair has either this or stand_in.}
         stand_in: {type: string, description: The id that its images and shares have here without a partner.}
+        source_state: {type: string, description: 'It is `deleted` while the source has deleted the project, and its partner can read a mirrored image.'}
         reason: {type: string}
         version: {type: integer, description: A change must name the version that it replaces.}
     MergeBase:
@@ -4309,6 +4310,7 @@ components:
         images: {type: array, items: {type: string}, description: As in the warning of warning.raised.}
         disk: {type: string, description: As in the warning of warning.raised.}
         reason: {type: string, description: As in the warning of warning.raised.}
+        copy_of: {type: string, description: 'In image.uploaded of a copy: the id of its original, if the caller may see that image.'}
         detail: {type: string, description: 'Why an upload has failed, or as in the warning of warning.raised.'}
     EventValues:
       type: object

@@ -636,9 +636,9 @@ static void uploads_listed(struct cluster *c, void *arg, int status, json_t *res
                 name, json_str_or(result, "image", "?"));
     } else {
         op_fail(op, TSR_ECONFLICT,
-                "host %.40s still has data: wait until `tessera drain %.40s` has ended. If it has, "
+                "host %.40s still has data: wait until its drain has ended. If it has, "
                 "`tessera orphans` shows data that belongs to no image",
-                name, name);
+                name);
     }
 }
 

@@ -3,7 +3,7 @@ advice leads to three healthy hosts with the later images."""
 import shutil
 
 import lib
-from lib import blame, machines
+from lib import blame, machines, remedy
 from lib.snapshots import roll_back, snapshot
 
 
@@ -101,7 +101,9 @@ def staying(site, results):
     results.check("the warning outlasts a restart", two.warns("TWO_HISTORIES"))
     machines.await_voters(*hosts)
     results.check("the later image's data is kept", orphans_note(two))
-    recovered = two.must("orphans", "--recover").split()[0]
+    advice = remedy.of(site, two.name, "TWO_HISTORIES")
+    done = remedy.follow(site, results, "To stay with the cluster's", advice, two.name)
+    recovered = done.stdout.split()[0]
     shutil.rmtree(folder)
     is_healthy(results, hosts, earlier, (recovered, later[1]))
     results.equal("the cluster's own change stays", one.call("GET", f"/v2/images/{own}").status, 200)
@@ -117,12 +119,23 @@ def refused(site, results):
     lost = warning(two, "NO_QUORUM")
     results.check("it says that it has refused them", "has refused" in lost["text"], str(lost))
     results.equal("and which", sorted(lost["hosts"]), [one.name, witness.name])
-    results.check("it names the forced recovery", "--recover" in lost["remedy"], str(lost))
     said = two.command("status")[1]
     results.check("and advises no start", "Start " not in said and "mend that first" not in said, said)
-    two.stop().recover().start()
+    two.stop()
+    remedy.follow(site, results, "Only a forced recovery brings", lost["remedy"], two.name, FILE=str(two.config))
+    two.recover().start()
+    is_healthy(results, hosts, earlier, later)
+
+
+def started_in_order(site, results):
+    """All hosts are off. The one that did not go back starts first, as docs/recovery.md says."""
+    hosts, earlier, later = restored_from_last_night(site)
+    one, two, witness = hosts
+    two.kill().start()
+    lib.wait_for(one.start().ready, 60)
+    witness.start()
     is_healthy(results, hosts, earlier, later)
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("two_histories", refused, way_back, staying))
+    raise SystemExit(machines.run("two_histories", refused, way_back, staying, started_in_order))

@@ -331,19 +331,18 @@ def older_disks(site, results):
         lib.wait_for(lambda: all(host.status()["authority_change"] is None for host in hosts), 40, 0.2)
 
     go_back(rejoin, "HOST_REMOVED")
-    remedy.follow_page(site, results, "Its disk went back to a time before it last rebuilt", "host3")
-    remedy.join_again(site, results, "host3", "host1")
+    remedy.mend(site, results, "HOST_REMOVED", "host3", "host1")
     well(results, "after a disk of an earlier incarnation", hosts, image)
     go_back(rotate, "CERT_REFUSED")
-    remedy.follow_page(site, results, "If its disk is older than that change", "host3")
-    remedy.join_again(site, results, "host3", "host1")
+    remedy.mend(site, results, "CERT_REFUSED", "host3", "host1")
     well(results, "after a disk of an earlier authority", hosts, image)
 
     clone = site.machine(host_name="host3")
     shutil.copytree(three.stop().data, clone.data, dirs_exist_ok=True)
     machines.await_voters(*hosts[:2], three.start())
     results.equal("a clone exits with 77", remedy.run("tesserad", "--config", clone.config).returncode, 77)
-    remedy.follow_page(site, results, "on a cloned machine", clone.name)
+    results.check("the status says how to use it", "another `host_name`" in remedy.of(site, "host1", "HOST_TWICE"))
+    clone.reset()
     clone.configure(host_name=clone.name)
     remedy.join_again(site, results, clone.start().name, "host1")
     results.check("the clone is a fourth host", lib.wait_until(

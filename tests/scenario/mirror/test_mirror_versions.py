@@ -283,16 +283,19 @@ def closed_before_the_failover(results):
             record = site.image(image)
             return record["visibility"], {name for name, project in ids[site].items() if project in record["members"]}
 
-        kinds = {**dict.fromkeys(["unshared", "private", "cleaned", "pulled", "bad", "given"], "shared"), "public": "public", "open": "public"}
+        kinds = {**dict.fromkeys(["unshared", "unlisted", "readmitted", "private", "cleaned", "pulled", "bad", "given"], "shared"),
+                 "public": "public", "open": "public"}
         older, old = {}, {}
         for name, visibility in kinds.items():
             older[name] = s.release(name, visibility=visibility)
             for member in ("removed", "stays") if visibility == "shared" else ():
                 east.share(older[name], ids[east][member])
             old[name] = s.release(name, visibility=visibility)
+        east.set(old["unlisted"], os_hidden=True)
         s.run()
-        for name in ("unshared", "cleaned"):
+        for name in ("unshared", "unlisted", "readmitted", "cleaned"):
             east.must("DELETE", f"/v2/images/{old[name]}/members/{ids[east]['removed']}")
+        east.share(old["readmitted"], ids[east]["removed"])
         for image in (old["private"], old["public"], older["open"]):
             east.set(image, visibility="private")
         for name in ("pulled", "given"):
@@ -308,7 +311,7 @@ def closed_before_the_failover(results):
         for image in (older["cleaned"], old["cleaned"]):
             west.delete(image)
 
-        closed = {image for name in ("unshared", "private", "public") for image in new[name]}
+        closed = {image for name in ("unshared", "unlisted", "private", "public") for image in new[name]}
         for words in (["--dry-run"], [], ["--promote"]):
             code, result, said = back.run("--adopt", "--yes", *words)
             notes = {word: {note["id"]: note["why"] for note in result["notes"] if note["code"] == word} for word in ("name_closed", "widened")}
@@ -324,7 +327,8 @@ def closed_before_the_failover(results):
 
         s.run("--adopt", "--yes")
         expected = {"unshared": [("shared", {"stays"}), ("shared", {"stays", "added"})], "private": [("private", set())] * 2,
-                    "public": [("private", set())] * 2, "open": [("public", set())] * 2, "pulled": [("shared", {"removed", "stays"})] * 2}
+                    "public": [("private", set())] * 2, "open": [("public", set())] * 2, "pulled": [("shared", {"removed", "stays"})] * 2,
+                    "unlisted": [("shared", {"stays"})] * 2, "readmitted": [("shared", {"removed", "stays"})] * 2}
         for where, site in (("east", east), ("west", west)):
             for name, audiences in expected.items():
                 results.equal(f"at {where}, the readers of `{name}`", [audience(site, image) for image in new[name]], audiences)

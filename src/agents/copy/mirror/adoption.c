@@ -161,7 +161,7 @@ int mirror_merge(struct worker *w, const json_t *source, const json_t *local, st
     o->action = ACTION_LEAVE_MERGED;
     o->updated = true;
     json_decref(o->closure);
-    o->closure = mirror_closure(json_obj(theirs, "image"), merge.theirs, merge.want);
+    o->closure = mirror_closure(merge.theirs, merge.want);
     if (mi->m.dry_run && merge.conflict == MERGE_OWNER) {
         return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(MERGE_OWNER));
     }

@@ -40,20 +40,12 @@ static char *name_surplus(const json_t *wide, const json_t *narrow)
     return tsr_need(buf_detach(&text, NULL));
 }
 
-/* A member leaves all versions of a name. A visibility is that of the name only if the version was
- * the listed one. */
-json_t *mirror_closure(const json_t *promoted, const json_t *theirs, const json_t *ours)
+json_t *mirror_closure(const json_t *theirs, const json_t *ours)
 {
     json_auto_t *open = audience_of(theirs), *kept = audience_of(ours);
-    bool lost_member =
-        merge_is_shared(open) && merge_is_shared(kept) && image_version_published(promoted) != 0;
-    if (!merge_widens(kept, open) || (json_bool(promoted, "os_hidden", false) && !lost_member)) {
-        return NULL;
-    }
-    return json_pack("{s:s?,s:s?,s:I,s:O,s:o}", "name", json_str(theirs, "name"), "owner",
-                     json_str(theirs, "owner"), "published",
-                     (json_int_t)image_version_published(promoted), "open", open, "closed",
-                     merge_closed(open, kept));
+    return merge_widens(kept, open)
+               ? json_pack("{s:O,s:o}", "open", open, "closed", merge_closed(open, kept))
+               : NULL;
 }
 
 /* *out is the state of the source's image with the ids here, or NULL if that is gone. */
@@ -68,37 +60,22 @@ static int read_theirs(struct worker *w, const char *id, json_t **out, struct er
     return 0;
 }
 
-/* Returns the audience of the source's @version without the readers of its name's @closures. */
-static json_t *apply_closures(const json_t *version, const json_t *closures)
-{
-    json_t *allowed = audience_of(version), *closure;
-    size_t n;
-    json_array_foreach(closures, n, closure)
-    {
-        if (!step_same_text(version, closure, "owner") ||
-            image_version_published(version) <= json_int(closure, "published", 0)) {
-            continue;
-        }
-        enum merge_conflict conflict;
-        json_auto_t *before = allowed;
-        json_auto_t *merged = merge_states(&(struct merge){.base = json_obj(closure, "open"),
-                                                           .ours = json_obj(closure, "closed"),
-                                                           .theirs = before},
-                                           &conflict);
-        allowed = merge_closed(before, merged);
-    }
-    return allowed;
-}
-
-static int find_allowed(struct worker *w, const struct item *i, const json_t *closures,
+/* @last has the `image` that the name meant at the failover, and its `closure`. */
+static int find_allowed(struct worker *w, const struct item *i, const json_t *last,
                         struct outcome *o, struct err *err)
 {
     json_auto_t *version = NULL;
     int rv = read_theirs(w, i->id, &version, err);
-    if (rv != 0 || version == NULL) {
+    if (rv != 0 ||
+        image_version_published(version) <= image_version_published(json_obj(last, "image"))) {
         return rv;
     }
-    json_auto_t *open = audience_of(version), *allowed = apply_closures(version, closures);
+    const json_t *closure = json_obj(last, "closure");
+    json_auto_t *open = audience_of(version);
+    const struct merge merge = {
+        .base = json_obj(closure, "open"), .ours = json_obj(closure, "closed"), .theirs = open};
+    enum merge_conflict conflict;
+    json_auto_t *merged = merge_states(&merge, &conflict), *allowed = merge_closed(open, merged);
     if (merge_widens(allowed, open)) {
         char_auto_t *who = name_surplus(open, allowed);
         o->allowed = json_incref(allowed);
@@ -111,19 +88,70 @@ static int find_allowed(struct worker *w, const struct item *i, const json_t *cl
     return 0;
 }
 
-/* Returns {name: [closure]}. */
-static json_t *closures_by_name(const struct mirror *mi)
+/* Only the last version says who has a name: the one that was listed when the source promoted it,
+ * or else the last published one. Makes @last describe the promoted image @i, if that comes later.
+ */
+static int find_last(struct worker *w, const struct item *i, json_t *closure, json_t *last,
+                     struct err *err)
 {
-    json_t *all = tsr_need(json_object());
-    for (size_t n = 0; n < mi->m.count; n++) {
-        json_t *closure = mi->outcomes[n].closure;
-        const char *name = json_str_or(closure, "name", "");
-        if (name[0] != '\0' && json_arr(all, name) == NULL) {
-            json_object_set_new(all, name, json_array());
-        }
-        (void)json_array_append(json_arr(all, name), closure);
+    json_auto_t *record = NULL;
+    int rv = mirror_read_their_base(w, i->id, &record, err);
+    json_t *promoted = json_obj(record, "image");
+    json_auto_t *both = tsr_need(json_pack("[O*,O*]", json_obj(last, "image"), promoted));
+    if (promoted != NULL && strcmp(json_str_or(promoted, "name", ""), i->name) == 0 &&
+        image_version_last(both) == promoted) {
+        json_object_set(last, "image", promoted);
+        json_object_set(last, "closure", closure != NULL ? closure : json_null());
     }
-    return all;
+    return rv;
+}
+
+/* A new text that all versions of a name have in common. */
+static json_t *key_of(const struct item *i)
+{
+    return tsr_need(json_sprintf("%zu %s%s", strlen(i->owner), i->owner, i->name));
+}
+
+/* Returns an empty object for each name of which this site has closed some version. */
+static json_t *closed_names(const struct mirror *mi)
+{
+    json_t *names = tsr_need(json_object());
+    for (size_t n = 0; n < mi->m.count; n++) {
+        if (mi->outcomes[n].closure != NULL && mi->m.items[n].name[0] != '\0') {
+            json_auto_t *key = key_of(&mi->m.items[n]);
+            json_object_set_new(names, json_string_value(key), json_object());
+        }
+    }
+    return names;
+}
+
+enum pass { PASS_FIND_LAST, PASS_FIND_ALLOWED };
+
+static void pass_over_versions(struct worker *w, const json_t *names, enum pass pass)
+{
+    struct mirror *mi = mirror_of(w);
+    for (size_t n = 0; n < mi->m.count && !atomic_load(&mi->m.stopped); n++) {
+        struct item *i = &mi->m.items[n];
+        struct outcome *o = &mi->outcomes[n];
+        bool taken = o->scope == SCOPE_PROMOTED || o->scope == SCOPE_MADE_AWAY;
+        bool arrives = o->action <= ACTION_ALIGN || o->action == ACTION_LEAVE_MERGED;
+        if (!taken || !arrives || i->why != NULL) {
+            continue;
+        }
+        json_auto_t *key = key_of(i);
+        json_t *last = json_obj(names, json_string_value(key));
+        struct err err = {0};
+        int rv = 0;
+        if (pass == PASS_FIND_LAST && last != NULL && o->scope == SCOPE_PROMOTED) {
+            rv = find_last(w, i, o->closure, last, &err);
+        } else if (pass == PASS_FIND_ALLOWED && json_obj(last, "closure") != NULL) {
+            rv = find_allowed(w, i, last, o, &err);
+        }
+        if (rv != 0) {
+            i->why = tsr_need(strdup(err.msg));
+            migration_stop_without_sites(w);
+        }
+    }
 }
 
 void mirror_find_reopened(struct mirror *mi)
@@ -131,20 +159,10 @@ void mirror_find_reopened(struct mirror *mi)
     if (mi->way_back != WAY_BACK_FIRST_SITE) {
         return;
     }
-    json_auto_t *all = closures_by_name(mi);
+    json_auto_t *names = closed_names(mi);
     struct worker w = migration_worker(&mi->m);
-    for (size_t n = 0; n < mi->m.count && !atomic_load(&mi->m.stopped); n++) {
-        struct item *i = &mi->m.items[n];
-        struct outcome *o = &mi->outcomes[n];
-        const json_t *closures = json_arr(all, i->name);
-        struct err err = {0};
-        bool taken = o->scope == SCOPE_PROMOTED || o->scope == SCOPE_MADE_AWAY;
-        if (taken && closures != NULL && i->why == NULL &&
-            find_allowed(&w, i, closures, o, &err) != 0) {
-            i->why = tsr_need(strdup(err.msg));
-            migration_stop_without_sites(&w);
-        }
-    }
+    pass_over_versions(&w, names, PASS_FIND_LAST);
+    pass_over_versions(&w, names, PASS_FIND_ALLOWED);
     migration_worker_free(&w);
 }
 

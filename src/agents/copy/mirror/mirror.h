@@ -65,8 +65,8 @@ struct outcome {
     enum merge_conflict conflict;
     json_t *dropped;   /* the members that it loses because the source hides its own, or NULL */
     json_t *strangers; /* its members without a partner: {id: name}, or NULL */
-    json_t *closure; /* the readers that this site has taken from its name (audience.c), or NULL */
-    json_t *allowed; /* its audience without such readers, or NULL if it has none of them */
+    json_t *closure;   /* the readers that this site has taken from it (audience.c), or NULL */
+    json_t *allowed;   /* its audience without such readers, or NULL if it has none of them */
 };
 
 struct mirror {
@@ -183,8 +183,8 @@ int mirror_end_way_back(struct site_link *here, const char *cluster, struct err 
 void mirror_settle_rivals(struct mirror *mi);
 
 /* audience.c: returns the `closure` of an image that the source shows as the state @theirs, and
- * that keeps the state @ours here, or NULL. The source has promoted it as @promoted, if known. */
-json_t *mirror_closure(const json_t *promoted, const json_t *theirs, const json_t *ours);
+ * that keeps the state @ours here. NULL: no reader differs in that way. */
+json_t *mirror_closure(const json_t *theirs, const json_t *ours);
 /* Sets `allowed` for the images of the way back, and names the readers that they must lose. */
 void mirror_find_reopened(struct mirror *mi);
 /* Takes those readers away, once the images are promoted. */

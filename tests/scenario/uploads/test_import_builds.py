@@ -117,7 +117,7 @@ def further_disks(site, results):
         host.must("image", "delete", taken, "--yes")
         old = [images(host)[f"{name}-disk{number}"]["id"] for number in (2, 3)]
         said = upload(2, "--disk", "1", "--replace")
-        results.check("a replacement names the old build's disks", all(f"({i}) stays listed" in said for i in old), said)
+        results.check("a replacement names the old disks", all(f"({i}) stays listed" in said for i in old), said)
         said = upload(2, "--disk", "1", "--replace")
         results.check("unless it has replaced nothing", "stays listed" not in said, said)
 

@@ -158,7 +158,7 @@ def leftovers(results, user, admin, export):
     results.check("leftovers do not delay a refusal", user.code == 3 and user.sent < lib.MIB and all(i in user.said for i in begun), user.said)
     admin(f"tessera quota set demo image_count_total={used + 4}")
     results.equal("an option of the first disk makes all images new", len(set(user.upload(*words, "--min-disk", "1")) - begun), 2)
-    results.equal("and the leftovers are named", [user.said.count(i) for i in begun], [1, 1])
+    results.equal("and the leftovers are named, the second disk also as a second match", sorted(user.said.count(i) for i in begun), [1, 2])
     results.equal("their own command continues them at the limit", set(user.upload(*words)), begun)
     admin("tessera quota set demo image_count_total=1000")
 

@@ -204,8 +204,8 @@ def replacement_that_was_rolled_back(me, vendor):
     back = as_another_browser(me)
     vendor.gate.set()
     lib.wait_for(lambda: me.team.record(new)["status"] == "active", 60)
-    for winner in new, old:
-        me.team.call("POST", f"/v1/images/{winner}/replace")
+    for verb in "replace", "rollback":
+        me.team.call("POST", f"/v1/images/{new}/{verb}")
     back()
     me.need("!!document.querySelector('.done')")
     me.results.equal("the page does not publish a withdrawn version again", listed_now(me), [(old, "shared")])

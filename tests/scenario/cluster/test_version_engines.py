@@ -72,7 +72,7 @@ def backups(site, results):
 
     good, bad = publish(host), publish(host)
     host.backup("backups", "--data", "--init")
-    host.must("image", "set", good, "--replace")
+    host.must("image", "rollback", bad)
     host.backup("backups", "--data")
     images = json.loads(host.must("backup", "images", folder, "--json"))["images"]
     results.equal("the JSON says which version is hidden", {image["id"]: image["os_hidden"] for image in images},

@@ -88,11 +88,11 @@ async function readAudience(images) {
 
 /** If the images differ, nothing is chosen at first. Otherwise a stray Enter would give all the visibility of one. */
 function visibilityQuestion(images, { hidden, former }) {
-  const returning = former ? former.map(projectName).join(', ') : 'all former members';
+  const returning = former ? former.map(projectName).join(', ') : 'if there are any';
   const choice = ([value, words]) =>
     html`<p><label><input type="radio" name="wanted" value=${value} required
       ?checked=${images.every((i) => i.visibility === value)} />
-      ${words}${value === 'shared' && returning ? `, and again ${returning}` : ''}</label></p>`;
+      ${words}${value === 'shared' && returning ? `, and former members (${returning})` : ''}</label></p>`;
   const closes = 'A narrower choice also closes these hidden versions, and a wider one does not open them.';
   const others = remarkOn(hidden, closes, 'Hidden versions');
   const isOpen = (version) => version.visibility !== 'private';

@@ -103,7 +103,7 @@ function send(image, present, form, signal) {
 
 /** A rename leaves the other versions alone, and closing the new name will not reach them. */
 const leftBehind = (image, some) =>
-  `The name “${image.name}” keeps ${some}, which sharing and the visibility of the renamed image no longer affect.`;
+  `The name “${image.name}” keeps ${some}. If you later close the renamed image, that closes no version of this name.`;
 
 async function tellOfVersionsLeft(before) {
   const { length } = await optional(hiddenVersionsOf([before]), []);

@@ -40,10 +40,10 @@ export function lastVersion(versions) {
 
 const settingOf = ([key, value]) => (`${value}`.length > 60 ? key : `${key}=${value}`);
 
-/** What the loser has and the winner lacks, in words. */
+/** What the loser has and the winner lacks, in words. The hosts' own findings, such as flaws, are no loss. */
 export const lossesOf = (loser, winner) => [
   ...loser.tags.filter((tag) => !winner.tags.includes(tag)).map((tag) => `the tag ${tag}`),
-  ...propertiesOf(loser).filter(([key]) => !Object.hasOwn(winner, key)).map(settingOf),
+  ...propertiesOf(loser).filter(([key]) => !Object.hasOwn(winner, key) && !key.startsWith('tessera_')).map(settingOf),
   ...['min_disk', 'min_ram'].filter((key) => loser[key] && !winner[key]).map((key) => `${key}=${loser[key]}`),
   ...(loser.protected && !winner.protected ? ['its protection'] : []),
 ];

@@ -131,7 +131,7 @@ export async function switchTo(winner, { visibility, from, force, signal } = {})
 
 // ---- the questions ----------------------------------------------------------------------------
 
-const CLOSES = 'A choice that narrows the name also closes its other published versions.';
+const CLOSES = html`<p class="mut">A choice that narrows the name also closes its other published versions.</p>`;
 
 /** Radio buttons for those of the `wanted` visibilities that the user may give. */
 function visibilityChoice({ winner, members }, wanted, chosen) {
@@ -176,7 +176,7 @@ function publicationQuestion(plan, insists) {
   return {
     title: `Make this the current ${nameOf(winner)}?`,
     text: () => html`${effects}${visibilityChoice(plan, wanted, narrower)}${unlessAllowed(plan, usual)}
-      ${insists() ? anyway : nothing}`,
+      ${others.length && !hasReaders && usual === 'shared' ? CLOSES : nothing}${insists() ? anyway : nothing}`,
     yes: 'Make current',
     ready: () => wanted.some((value) => mayBe(value, [winner])),
   };
@@ -212,7 +212,7 @@ function rollbackQuestion([bad], plan) {
     lossNotes(plan),
   ];
   const choice = () => html`${visibilityChoice(plan, [preview.visibility, winner.visibility])}
-    <p class="mut">${CLOSES}</p>${unlessAllowed(plan, preview.visibility)}`;
+    ${CLOSES}${unlessAllowed(plan, preview.visibility)}`;
   const isAside = preview.stays || preview.needs_force;
   return {
     title: isAside ? `Withdraw this version of ${nameOf(bad)}?` : `Roll ${nameOf(bad)} back?`,

@@ -40,6 +40,6 @@ test('a mark counts only if it agrees with the listing', () => {
 test('a name loses all that the winner lacks', () => {
   const loser = version(1, 'restored', { tags: ['prod', 'lts'], hw_disk_bus: 'scsi', min_disk: 8, protected: true });
   const winner = { tags: ['lts'], hw_disk_bus: 'sata', min_disk: 0, min_ram: 0 };
-  const lost = lossesOf({ ...loser, by: 'ci', notes: 'x'.repeat(999) }, winner);
+  const lost = lossesOf({ ...loser, by: 'ci', tessera_data_is: 'a text', notes: 'x'.repeat(999) }, winner);
   assert.deepEqual(lost, ['the tag prod', 'by=ci', 'notes', 'min_disk=8', 'its protection']);
 });

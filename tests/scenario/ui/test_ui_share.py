@@ -98,7 +98,7 @@ def former_members(me, partner):
     image = me.team.offer("contract", partner, b"data")
     me.team.set(image, visibility="private")
     opens(me, image, "Visibility")
-    asks(me, f"and again {partner.id}")
+    asks(me, f"and former members ({partner.id})")
     me.picture("share-former-members", narrow=True)
     me.answer("Cancel")
 

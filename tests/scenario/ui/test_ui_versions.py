@@ -96,7 +96,7 @@ def withdrawn_data(me, _):
     me.open(twin)
     me.does("Make current version")
     me.click("Make current", "dialog footer")
-    asks(me, "This data was rolled back")
+    asks(me, "This data was rolled back, so it is not published again")
     me.results.equal("the same data does not come back unasked", listed(team, "nightly-bad"), [good])
     me.click("Publish it again", "dialog")
     me.picture("versions-withdrawn-data", narrow=True)

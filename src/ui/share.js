@@ -117,7 +117,8 @@ function memberRows(shown, stop) {
     const doubt = status === 'pending' && isUnknownId(id) ? '; this ID could not be checked' : '';
     const others = behind.filter(({ project }) => project === id).map(({ version }) => version);
     const versions = others.length && `${status ? 'also' : 'still'} has ${versionsInWords(others)}`;
-    const how = { look: 'btn sm', label: `Stop sharing with ${projectName(id)}`, asks: () => beforeStopping(shown, id) };
+    const label = `Stop sharing with ${projectName(id)}`;
+    const how = { look: 'btn sm', label, asks: () => beforeStopping(shown, id) };
     return html`<div class="item"><span><b>${projectName(id)}</b>
         <span class="mut">${[status && ANSWERS[status] + doubt, versions].filter(Boolean).join('; ')}</span></span>
       ${mayNow('delete_member', image) ? button('Stop sharing', () => stop(id), how) : nothing}</div>`;
@@ -180,13 +181,15 @@ function versionsOfOwner(hidden) {
 /** A version keeps its history if the patch states that again. One that goes alone must not enter another history. */
 function patchOfOwner(version, owner, keepsHistory) {
   const stated = HISTORY.filter((key) => Object.hasOwn(version, key));
-  const operation = (key) => ({ path: `/${key}`, ...(keepsHistory ? { op: 'add', value: version[key] } : { op: 'remove' }) });
+  const operation = (key) =>
+    keepsHistory ? { op: 'add', path: `/${key}`, value: version[key] } : { op: 'remove', path: `/${key}` };
   return [{ op: 'replace', path: '/owner', value: owner }, ...stated.map(operation)];
 }
 
 /** The listed version goes last. If a quota stops the work, the same dialog can then finish it. */
 async function giveAway({ image, hidden }, owner, signal) {
-  const give = (version, { headers }) => patch(version.id, patchOfOwner(version, owner, !image.os_hidden), signal, headers);
+  const give = (version, { headers }) =>
+    patch(version.id, patchOfOwner(version, owner, !image.os_hidden), signal, headers);
   const ifAsShown = (change) => asShown(image, PREVIEWED, change, { owner });
   await ifAsShown(() => null);
   const help = 'The listed version has kept its owner too. Press Change owner again to go on.';

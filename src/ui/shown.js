@@ -58,7 +58,7 @@ export async function afterLook({ id }, change) {
   }
 }
 
-/** Returns change(headers of its request, present record), or throws Differs if one of the keys is not as in `image`. */
+/** Returns change(headers of its request, present record), or throws Differs if a key is not as in `image`. */
 export const asShown = (image, keys, change, wanted) =>
   afterLook(image, (present) => {
     const difference = differenceOf(image, present, keys, wanted);

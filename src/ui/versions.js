@@ -1,4 +1,4 @@
-// The switch of a name to another of its versions, the rollback, and the questions before them. The hosts keep the rules.
+// The switch of a name to another version, the rollback, and the questions before them. The hosts keep the rules.
 import { audiences } from './actions.js';
 import { call, site } from './api.js';
 import { askToChange } from './batch.js';
@@ -138,8 +138,9 @@ function visibilityChoice({ winner, members }, wanted, chosen) {
   const shared = `Shared: ${projectNames(members) || 'no other project yet'}`;
   const choice = (value) => html`<p><label><input type="radio" name="visibility" value=${value} required
     .checked=${value === chosen} /> ${value === 'shared' ? shared : audiences[value]}</label></p>`;
+  const offered = wanted.filter((value) => mayBe(value, [winner]));
   return html`<div class="lab">Who may use the name</div>
-    <div role="radiogroup" aria-label="Visibility">${wanted.filter((value) => mayBe(value, [winner])).map(choice)}</div>`;
+    <div role="radiogroup" aria-label="Visibility">${offered.map(choice)}</div>`;
 }
 
 const unlessAllowed = ({ winner }, usual) =>
@@ -158,7 +159,7 @@ const lossNotes = ({ lost, dropped }) => [
 
 const widestFirst = (visibilities) => visibilities.sort((a, b) => openness(b) - openness(a));
 
-/** At first the narrower of the two visibilities is chosen. The hosts refuse one with which a project loses the name. */
+/** At first the narrower of the two visibilities is chosen. The hosts refuse one that shuts a project out. */
 function publicationQuestion(plan, insists) {
   const { winner, losers, holders, members } = plan;
   const others = holders.filter(({ id }) => id !== winner.id);

@@ -18,7 +18,8 @@ const version = (n, mark, more = {}) => ({
 
 test('a name means its listed version, or else the last published one', () => {
   const unpublished = version(9, undefined, { os_hidden: true, os_glance_version_published: undefined });
-  const hidden = [version(1, 'earlier'), version(3, 'withdrawn'), { ...unpublished, created_at: '2027-02-01T10:00:00Z' }];
+  unpublished.created_at = '2027-02-01T10:00:00Z';
+  const hidden = [version(1, 'earlier'), version(3, 'withdrawn'), unpublished];
   assert.equal(lastVersion([...hidden, version(2)]).id, version(2).id);
   assert.equal(lastVersion(hidden), hidden[1]);
   assert.equal(lastVersion([unpublished]), undefined);

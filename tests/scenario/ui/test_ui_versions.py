@@ -113,11 +113,11 @@ def public_by_mistake(me, partner):
     me.open(second)
     me.does("Roll back")
     asks(me, "it takes an administrator to keep it so")
-    me.check("the user has to choose a visibility", me.page.js("!document.querySelector('dialog form').checkValidity()"))
+    me.check("the user must choose a visibility", me.page.js("!document.querySelector('dialog form').checkValidity()"))
     me.click(f"Shared: {partner.id}", "dialog")
     me.picture("versions-rollback-visibility", narrow=True)
     me.answer("Roll back")
-    me.results.equal("the name is closed again", [team.record(v)["visibility"] for v in (first, second)], ["shared"] * 2)
+    me.results.equal("the name is closed", [team.record(v)["visibility"] for v in (first, second)], ["shared"] * 2)
     me.results.equal("and has its members", (listed(team, "leaked"), members(team, first)), ([first], [partner.id]))
 
 

@@ -44,8 +44,9 @@ struct sending {
     /* The loop's. */
     struct sender *sender;
     struct carrier carriers[SENDER_LINES];
+    struct work cancellation;
     unsigned busy, borrowed;
-    bool feeds, closes;
+    bool feeds, closes, cancels;
     uint64_t bytes_carried;
     struct link_meter link;
 
@@ -73,6 +74,11 @@ static void carry_run(struct work *work)
                              : stream_hosts_call(c->sending->hosts, &c->call, &c->answer);
 }
 
+static void cancel_run(struct work *work)
+{
+    stream_hosts_cancel(container_of(work, struct sending, cancellation)->hosts);
+}
+
 /* --- on the loop ---------------------------------------------------------------------------- */
 
 /* The lines use the sender's memory. */
@@ -81,6 +87,27 @@ static void close_if_idle(struct sending *t)
     if (t->busy == 0) {
         sender_free(&t->sender);
         uv_loop_stop(t->loop);
+    }
+}
+
+static void cancel_done(struct work *work)
+{
+    struct sending *t = container_of(work, struct sending, cancellation);
+    t->busy--;
+    if (t->closes) {
+        close_if_idle(t);
+    }
+}
+
+/* An earlier upload may be waiting for the quota of a refused stream. The calling thread cannot
+ * give that back while it waits for its producer. */
+static void give_way(struct sending *t)
+{
+    if (t->is_over && t->status == 413 && t->busy == 0 && !t->cancels) {
+        t->cancels = true;
+        t->busy++;
+        t->cancellation = (struct work){.loop = t->loop, .run = cancel_run, .done = cancel_done};
+        pool_submit(t->line_pool, &t->cancellation);
     }
 }
 
@@ -114,6 +141,7 @@ static void carry_done(struct work *work)
         }
         pthread_mutex_unlock(&t->lock);
         sender_answered(t->sender, c->call.line, status > 0 ? status : 0, answer);
+        give_way(t);
     }
 }
 

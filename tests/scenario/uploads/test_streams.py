@@ -270,9 +270,10 @@ def rivals(site, results):
         earlier, later = begun(first, "web"), begun(second, "db")
         ending = POOL.submit(earlier.end, THIN[FIRST:])
         concurrent.futures.wait([ending], 2)  # meanwhile it reaches the quota
-        outcome = later.end(THIN[FIRST:])
-        results.check(f"a later {second} gives way", outcome[0] == 3 and "413" in outcome[2], outcome)
-        check_stored(results, f"and the earlier {first} gets the quota", host, ending.result(200))
+        later.write(THIN[FIRST:FIRST + PIECE])  # and then its producer pauses
+        check_stored(results, f"an earlier {first} gets the quota", host, ending.result(200))
+        outcome = later.end(THIN[FIRST + PIECE:])
+        results.check(f"because a later {second} has given way", outcome[0] == 3 and "413" in outcome[2], outcome)
         for image in images(host):
             host.call("DELETE", f"/v2/images/{image}")
 

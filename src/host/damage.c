@@ -163,7 +163,8 @@ static void prune(struct fs *fs, const char *damaged)
     qsort(f.names, f.count, NAME_BYTES, by_name);
     for (size_t i = 0; i + KEPT < f.count; i++) {
         path_join(path, damaged, f.names[i]);
-        if (!former_history_is_in(fs, damaged, f.names[i])) {
+        if (!former_history_is_in(fs, damaged, f.names[i]) ||
+            !former_history_is_certain(f.names[i])) {
             (void)remove_tree(fs, path); /* what cannot be deleted only takes up space */
         }
     }
@@ -193,12 +194,14 @@ int damage_quarantine(struct local_host *h, uint64_t raft_id, const char *const 
     time_t now = (time_t)(h->env.ops->own_clock_us(h) / 1000000);
     (void)gmtime_r(&now, &tm);
     size_t n = strftime(folder, sizeof(folder), "%Y%m%dT%H%M%SZ", &tm);
-    (void)snprintf(folder + n, sizeof(folder) - n, "-%llu",
-                   (unsigned long long)raft_id_incarnation(raft_id));
+    bool is_history = former_history_is_in(h->env.fs, h->cfg->data_dir, FORMER_HISTORY_UNFINISHED);
+    bool diverged = is_history && strcmp(h->files.rebuilt_code, WARNING_STATE_DIVERGED) == 0;
+    (void)snprintf(folder + n, sizeof(folder) - n, "-%llu%s",
+                   (unsigned long long)raft_id_incarnation(raft_id),
+                   diverged ? FORMER_HISTORY_DIVERGED : "");
     path_join(damaged, h->cfg->data_dir, "damaged");
     path_join(target, damaged, folder);
     path_join(unfinished, h->cfg->data_dir, FORMER_HISTORY_UNFINISHED);
-    bool is_history = former_history_is_in(h->env.fs, h->cfg->data_dir, FORMER_HISTORY_UNFINISHED);
     int rv = is_history ? fs_mkdirs(h->env.fs, damaged) : 0;
     for (size_t i = 0; rv == 0 && i < count; i++) {
         rv = move_one(h, is_history ? unfinished : target, names[i]);
@@ -244,7 +247,7 @@ int damage_finish(struct local_host *h, uint64_t raft_id)
     struct host_files before = h->files;
     int rv = host_files_keep_room(h->env.fs, h->cfg->data_dir, h->env.sizes.first_start_bytes);
     bool contradicted = strcmp(h->damage.code, WARNING_TWO_HISTORIES) == 0;
-    if (rv == 0 && contradicted) {
+    if (rv == 0 && (contradicted || strcmp(h->damage.code, WARNING_STATE_DIVERGED) == 0)) {
         rv = former_history_begin(h);
     }
     if (rv != 0) {
@@ -252,6 +255,7 @@ int damage_finish(struct local_host *h, uint64_t raft_id)
     }
     h->files.me.raft_id = raft_id;
     h->files.discard = true;
+    h->files.rebuilt_code[0] = '\0';
     if (!contradicted &&
         strcmp(h->damage.code, WARNING_NEW_GENERATION) != 0) { /* a disk is suspect */
         (void)str_copy(h->files.rebuilt_code, sizeof(h->files.rebuilt_code), h->damage.code);

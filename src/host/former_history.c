@@ -8,6 +8,7 @@
 #include "tessera/base/need.h"
 #include "tessera/base/str.h"
 #include "tessera/model/warning.h"
+#include "tessera/repair.h"
 #include "tessera/sys/fs.h"
 
 int former_history_begin(const struct local_host *h)
@@ -28,21 +29,35 @@ bool former_history_is_in(struct fs *fs, const char *parent, const char *name)
     return fs_stat(fs, path, &st) == 0;
 }
 
+bool former_history_is_certain(const char *name)
+{
+    return strstr(name, FORMER_HISTORY_DIVERGED) == NULL;
+}
+
 struct search {
     struct work work;
     struct local_host *h;
     char damaged[PATH_BYTES];
-    char newest[sizeof(((struct local_host *)NULL)->former_history)];
+    char best[sizeof(((struct local_host *)NULL)->former_history)];
     int rv;
 };
 
-/* Names begin with the time. */
+/* A certain one comes first, and then the newest. Names begin with the time. */
+static bool is_better(const char *name, const char *best)
+{
+    bool certain = former_history_is_certain(name);
+    if (best[0] != '\0' && certain != former_history_is_certain(best)) {
+        return certain;
+    }
+    return strcmp(name, best) > 0;
+}
+
 static int note_folder(void *arg, const char *name, bool is_dir)
 {
     struct search *s = arg;
-    if (is_dir && strcmp(name, s->newest) > 0 && utf8_valid(name, strlen(name)) &&
-        strlen(name) < sizeof(s->newest) && former_history_is_in(s->h->env.fs, s->damaged, name)) {
-        (void)str_copy(s->newest, sizeof(s->newest), name);
+    if (is_dir && is_better(name, s->best) && utf8_valid(name, strlen(name)) &&
+        strlen(name) < sizeof(s->best) && former_history_is_in(s->h->env.fs, s->damaged, name)) {
+        (void)str_copy(s->best, sizeof(s->best), name);
     }
     return 0;
 }
@@ -57,7 +72,7 @@ static void search_done(struct work *work)
 {
     struct search *s = container_of(work, struct search, work);
     if (s->rv == 0 || s->rv == TSR_ENOENT) {
-        memcpy(s->h->former_history, s->newest, sizeof(s->newest));
+        memcpy(s->h->former_history, s->best, sizeof(s->best));
     }
     s->h->seeks_former_history = false;
     free(s);
@@ -80,9 +95,21 @@ void former_history_find(struct local_host *h)
     search_done(&s->work);
 }
 
+static bool is_shown(const struct local_host *h)
+{
+    struct replicator_stats stats = {0};
+    if (h->former_history[0] == '\0') {
+        return false;
+    }
+    if (h->replicator_seen != NULL) {
+        replicator_stats(h->replicator_seen, &stats);
+    }
+    return former_history_is_certain(h->former_history) || stats.orphans > 0;
+}
+
 void former_history_watch(struct local_host *h)
 {
-    if (h->former_history[0] != '\0' && !h->seeks_former_history) {
+    if (is_shown(h) && !h->seeks_former_history) {
         pool_submit(h->env.pools.files, &search_new(h)->work);
     }
 }
@@ -90,7 +117,7 @@ void former_history_watch(struct local_host *h)
 void former_history_warn(const struct local_host *h, json_t *warnings)
 {
     char text[2 * ERR_MSG_SIZE];
-    if (h->former_history[0] == '\0') {
+    if (!is_shown(h)) {
         return;
     }
     (void)snprintf(text, sizeof(text),

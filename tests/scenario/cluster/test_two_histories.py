@@ -7,7 +7,7 @@ from lib import blame, machines, remedy
 from lib.snapshots import roll_back, snapshot
 
 
-def restored_from_last_night(site):
+def restored_from_last_night(site, while_off=False):
     """Returns the hosts and two images. The restored hosts, the first and the last, are off and lack the later one."""
     hosts = one, two, witness = [site.machine(replicas=2).start() for _ in range(3)]
     one.must("cluster", "init")
@@ -16,8 +16,13 @@ def restored_from_last_night(site):
     machines.await_voters(*hosts)
     earlier = one.upload(1)
     one.settle()
+    for host in hosts if while_off else ():
+        host.kill()
     snapshot(witness)
     snapshot(one)
+    if while_off:
+        boot_without_the_other(one, witness)
+        two.start()
     machines.await_voters(*hosts)
     later = one.upload(2)
     one.settle()
@@ -28,6 +33,12 @@ def restored_from_last_night(site):
     for host in (one, witness):
         roll_back(host)
     return hosts, earlier, later
+
+
+def boot_without_the_other(one, witness):
+    one.start()
+    witness.start()
+    lib.wait_for(one.ready, 60)
 
 
 def reports(host):
@@ -56,28 +67,26 @@ def is_healthy(results, hosts, *images):
         lambda: all(host.status().get("health") == "OK" for host in hosts), 150, 0.5), str(hosts[1].warnings()))
 
 
-def history_given_up(site, results):
+def history_given_up(site, results, while_off=False):
     """The restored hosts start while the other one is off, and so it rebuilds itself from them."""
-    hosts, earlier, later = restored_from_last_night(site)
+    hosts, earlier, later = restored_from_last_night(site, while_off)
     one, two, witness = hosts
     two.kill()
-    one.start()
-    witness.start()
-    lib.wait_for(one.ready, 60)
-    own = one.create("after the restore")
+    boot_without_the_other(one, witness)
+    own = [one.create("after the restore") for _ in range(30 if while_off else 1)][0]
     two.start()
     lib.wait_for(lambda: former_histories(two), 90)
     machines.await_voters(*hosts)
     results.equal("the later image is gone", one.call("GET", f"/v2/images/{later[0]}").status, 404)
-    blame.only(site, results, "two histories", [host.name for host in hosts], "TWO_HISTORIES")
+    blame.only(site, results, "two histories", [host.name for host in hosts], "TWO_HISTORIES", seconds=150)
     folder, = former_histories(two)
     results.check("the status names the folder", str(folder) in one.warns("TWO_HISTORIES"), str(one.warnings()))
     results.check("no disk is blamed", "LOG_DAMAGED" not in one.log() + two.log())
     return hosts, folder, (earlier, later, own)
 
 
-def way_back(site, results):
-    hosts, folder, (earlier, later, _) = history_given_up(site, results)
+def way_back(site, results, while_off=False):
+    hosts, folder, (earlier, later, _) = history_given_up(site, results, while_off)
     one, two, witness = hosts
     note = orphans_note(one)
     results.check("nobody is asked to remove the orphans", note and "--remove" not in note, str(note))
@@ -92,6 +101,12 @@ def way_back(site, results):
         host.reset().start().join(two)
     is_healthy(results, hosts, earlier, later)
     results.equal("the witness is one again", two.hosts()[witness.name]["roles"], ["witness"])
+
+
+def same_terms(site, results):
+    """The backup was made while all were off. So both histories usually go on in the same term, and only the stores
+    show that they differ."""
+    way_back(site, results, while_off=True)
 
 
 def staying(site, results):
@@ -138,4 +153,5 @@ def started_in_order(site, results):
 
 
 if __name__ == "__main__":
-    raise SystemExit(machines.run("two_histories", refused, way_back, staying, started_in_order))
+    SLOW = (same_terms, started_in_order) if lib.LONG else ()
+    raise SystemExit(machines.run("two_histories", refused, way_back, staying, *SLOW))

@@ -13,7 +13,7 @@ VALUES = {"disk_formats": "raw, qcow2",
           **OUTSIDE, "trusted_proxies": "192.0.2.1", "cors_origins": "https://cloud.example.org", "import_methods": "glance-direct",
           "glance_regions": "West=https://west.example.org", "import_schemes": "https", "import_ports": "443, 8443",
           "import_hosts_allowed": "a.example.org", "import_hosts_denied": "b.example.org", "import_addresses_allowed": "192.0.2.0/24",
-          "image_tag_quota": "1", "write_replicas": "1", "suspect_ms": "3s", "down_ms": "6s", "delete_delay": "60"}
+          "image_tag_quota": "1", "write_replicas": "1", "suspect_ms": "3s", "down_ms": "6s", "delete_delay": "60s"}
 SECRET = "s3cret-0123456789abcdef"
 
 

@@ -2914,19 +2914,25 @@ paths:
       tags: [Images]
       summary: Make an active image the only listed one of its owner with its name
       description: >-
-        One change lists the image and hides the others. It gets their members, with their answers, and loses its own unless the name finds it already.
-        The caller needs the right modify_image for each image, and add_member or delete_member if its members change.
+        One change lists the image and hides the others. It gets exactly the members of the listed versions, or else of the last published one.
+        If the name becomes less open, so do its published versions. It withdraws nothing (versions.md).
+        The caller needs the right modify_image for each listed image, and add_member or delete_member if its members change.
         The properties os_glance_version_state, os_glance_version_published and os_glance_version_build record the history.
-        409: the image is not active, other projects would lose the name or gain it unasked, or another version than from is listed.
-        415: its data is empty, cut off or no disk, and that of the listed version is not.
+        A patch of the name removes them, and so does one of the owner unless it also sets os_glance_version_published.
+        409: the image is not active, other projects would lose the name or gain it unasked, a listed image is a backup of a server, or another version than from is listed.
+        415: its data was withdrawn (reason withdrawn), or it is empty, cut off or no disk, and that of the name's last version is not.
       x-access: user
       parameters:
       - {name: name, in: query, schema: {type: string}, description: The image gets this name in the same change.}
       - name: visibility
         in: query
         schema: {type: string, enum: [public, community, shared, private]}
-        description: The image gets it. Without it, an earlier or withdrawn version is narrowed to the listed one's visibility, and any other wider image is refused.
-      - {name: from, in: query, schema: {type: string}, description: The id of the version that must still be listed.}
+        description: The image gets it. Without it, a public or community image that is more open than the name is refused.
+      - {name: force, in: query, schema: {type: boolean}, description: List it although its data was withdrawn.}
+      - name: from
+        in: query
+        schema: {type: string}
+        description: The id of the version that must still be listed. If the image is an earlier version, this is a rollback of that one, as clients of 2.1.0 mean it.
       responses:
         '200':
           description: OK
@@ -2938,6 +2944,76 @@ paths:
         '409': {$ref: '#/components/responses/Conflict'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '415': {$ref: '#/components/responses/WrongFormat'}
+        default: {$ref: '#/components/responses/Failure'}
+
+  /v1/images/{image}/rollback:
+    parameters:
+    - {name: image, in: path, required: true, schema: {type: string}, description: The id of the bad version.}
+    post:
+      operationId: rollBackImage
+      tags: [Images]
+      summary: Withdraw a version, and list the last good one
+      description: >-
+        One change withdraws the image and the versions with the same data, properties and tags. If the name meant one of them, or nothing is listed,
+        it lists the last earlier version that is active and can be downloaded, as replaceImage would. A repeated rollback changes nothing.
+        409: there is no such version, or the request lacks force or visibility. 415: the data of that version is flawed or withdrawn.
+      x-access: user
+      parameters:
+      - {name: to, in: query, schema: {type: string}, description: The id of the version to list instead.}
+      - name: visibility
+        in: query
+        schema: {type: string, enum: [public, community, shared, private]}
+        description: The name gets it. It is needed if the version to list has another one than the name.
+      - {name: force, in: query, schema: {type: boolean}, description: 'It is needed if the image is hidden, and is an earlier version or was never published.'}
+      responses:
+        '200':
+          description: The listed version
+          content: {application/json: {schema: {type: object, additionalProperties: true, description: As the Image API shows it.}}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '415': {$ref: '#/components/responses/WrongFormat'}
+        default: {$ref: '#/components/responses/Failure'}
+    get:
+      operationId: previewRollback
+      tags: [Images]
+      summary: Ask what a rollback would do
+      description: 'The caller needs the right modify_image. 409: no version can be listed.'
+      x-access: user
+      parameters:
+      - {name: to, in: query, schema: {type: string}, description: As for rollBackImage.}
+      responses:
+        '200':
+          description: OK
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [target, stays, visibility, needs_visibility, needs_force, withdraws, skips]
+                properties:
+                  target: {type: object, additionalProperties: true, description: 'The version that would be listed, as the Image API shows it now.'}
+                  stays: {type: boolean, description: The target is listed already.}
+                  visibility: {type: string, description: The one that the name has now.}
+                  needs_visibility: {type: boolean}
+                  needs_force: {type: boolean}
+                  withdraws: {type: array, items: {type: string}, description: The ids of the versions that would become withdrawn.}
+                  skips:
+                    type: array
+                    description: The earlier versions that it would pass, the latest first.
+                    items:
+                      type: object
+                      required: [id, reason]
+                      properties:
+                        id: {type: string}
+                        reason: {type: string, description: 'For people, such as "it is not active".'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthorized'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
         default: {$ref: '#/components/responses/Failure'}
 
   /v1/image-replacement:
@@ -2960,8 +3036,9 @@ paths:
                 type: object
                 required: [replaces]
                 properties:
-                  replaces: {type: array, items: {type: string}, description: The ids of the images that would be hidden.}
-                  history: {type: boolean, description: 'The host keeps a history, and knows the parameters visibility and from. Hosts of 2.0.0 omit it, and ignore them.'}
+                  replaces: {type: array, items: {type: string}, description: 'The ids of the listed versions, or else of the last published one.'}
+                  history: {type: boolean, description: It is always true.}
+                  rollback: {type: boolean, description: 'The host has rollBackImage and the parameter force. Hosts of 2.1.0 omit it.'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthorized'}
         '403': {$ref: '#/components/responses/Forbidden'}
@@ -4275,10 +4352,10 @@ components:
                 no_cluster and new_host (503) come from a host that is in no cluster; new_host has found no data either.
                 job_canceled (409) refuses a request that belongs to a canceled job.
                 upload_exists (409) has the upload's id in `id`. piece_checksum (400) means that a piece arrived damaged.
-                ova, disk_choice, vmdk_part, incomplete, unsafe and wrong_format (415) say why an image's data is refused.
+                ova, disk_choice, vmdk_part, incomplete, withdrawn, unsafe and wrong_format (415) say why an image's data is refused.
                 disk_choice means that another disk of the archive must be named.
               enum: [no_room, limit, no_leader, checking, unknown_request, no_cluster, new_host, job_canceled,
-                     upload_exists, piece_checksum, ova, disk_choice, vmdk_part, incomplete, unsafe, wrong_format]
+                     upload_exists, piece_checksum, ova, disk_choice, vmdk_part, incomplete, withdrawn, unsafe, wrong_format]
             id: {type: string, description: What the reason refers to.}
     Event:
       type: object

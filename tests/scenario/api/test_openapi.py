@@ -137,6 +137,15 @@ def images(api):
     api("setFormat", {"disk_format": "raw"})
     api("checkReplacement", name="described", visibility="shared")
     api("replaceImage")
+    api("previewRollback", refused=[409])
+    bad = api.words["image"] = api.client.create("described").json()["id"]
+    assert api.client.upload(bad, bytes(512)).status == 204
+    api("replaceImage")
+    api("previewRollback", to=image)
+    api("rollBackImage", to=image, visibility="shared", force="false")
+    api("replaceImage", refused=[415])
+    api.client.delete(bad)
+    api.words["image"] = image
     api("setReplicas", {"replicas": 2})
     api("refillImage", b"0123456789")
     manifest = api.client.call("GET", f"/v1/images/{image}/manifest").data

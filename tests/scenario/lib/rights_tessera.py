@@ -156,6 +156,8 @@ POST   /v1/images/{{id}}/chunks/upload <empty> | cluster!   | 400
 POST   /v1/images/{{id}}/requeue <empty>   | cluster!       | 400
 PUT    /v1/images/{{id}}/format <raw>      | modify_image   | 409 not data; -
 POST   /v1/images/{{id}}/replace           | modify_image   | 409 not data or deactivated; -
+GET    /v1/images/{{id}}/rollback          | modify_image   | 409
+POST   /v1/images/{{id}}/rollback          | modify_image   | 409
 GET    /v1/images/{{id}}/compressed        | download_image | 204 not data; 403 deactivated and not admin; 200
 POST   /v1/images/{{id}}/ticket            | download_image | 403 deactivated and not admin; 201
 GET    /v1/images/{{id}}/manifest          | download_image | 204 not data; 403 deactivated and not admin; 200

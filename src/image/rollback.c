@@ -88,13 +88,16 @@ static int choose_given(struct meta_view *view, const struct data_faults *faults
 static int refuse_unlisted(const json_t *bad, const json_t *listed, struct err *err)
 {
     const char *id = json_str(bad, "id");
-    json_auto_t *back =
-        tsr_need(listed != NULL ? json_sprintf("rollback %s --to %s", json_str(listed, "id"), id)
-                                : json_sprintf("set %s --replace", id));
+    if (listed == NULL) {
+        return err_set(err, TSR_ECONFLICT,
+                       "A rollback takes the bad version, and this one is hidden. To withdraw it, "
+                       "add --force. To list it, run `tessera image set %s --replace`.",
+                       id);
+    }
     return err_set(err, TSR_ECONFLICT,
                    "A rollback takes the bad version, and this one is not listed. To withdraw it, "
-                   "add --force. To go back to it, run `tessera image %s`.",
-                   json_string_value(back));
+                   "add --force. To go back to it, run `tessera image rollback %s --to %s`.",
+                   json_str(listed, "id"), id);
 }
 
 int rollback_choose(struct meta_view *view, struct rollback *r, struct err *err)

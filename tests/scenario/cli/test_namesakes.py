@@ -17,23 +17,27 @@ class Verb:
     deleted: bool = False       # it takes a deleted image
     filters: bool = False       # it selects nothing, where a name as an operand is refused
     by_events: bool = False     # a name that no listed image has also means those that events know by it
+    needs_admin: bool = False   # the hosts refuse it to a tenant
+    refusal: str = ""           # why it fails here, although it has found its image
 
 
+NO_MEMBER = "not found in the member list"
 VERBS = [
-    Verb("image show NAME", reads=True), Verb("image servers NAME", reads=True),
+    Verb("image show NAME", reads=True), Verb("image servers NAME", reads=True, refusal="Nova was not asked"),
     Verb("image download NAME --file OUT", reads=True), Verb("image export NAME OUT", reads=True),
-    Verb("image locate NAME", reads=True), Verb("image verify NAME", reads=True),
-    Verb("cache list --image NAME", reads=True), Verb("event list --image NAME", reads=True, by_events=True),
+    Verb("image locate NAME", reads=True, needs_admin=True), Verb("image verify NAME", reads=True, needs_admin=True),
+    Verb("cache list --image NAME", reads=True, needs_admin=True),
+    Verb("event list --image NAME", reads=True, by_events=True),
     Verb("image versions NAME", reads=True, all_versions=True), Verb("image links NAME", reads=True, all_versions=True),
-    Verb("image accept NAME", reads=True), Verb("image reject NAME", reads=True),
-    Verb("image copy NAME --name OUT"), Verb("image link NAME"), Verb("cache warm NAME --all"),
+    Verb("image accept NAME", reads=True, refusal=NO_MEMBER), Verb("image reject NAME", reads=True, refusal=NO_MEMBER),
+    Verb("image copy NAME --name OUT"), Verb("image link NAME"), Verb("cache warm NAME --all", needs_admin=True),
     Verb("image set NAME --tag new"), Verb("image set NAME --community"), Verb("image unset NAME --tag old"),
     Verb("image set NAME --private", all_versions=True), Verb("image set NAME --name OUT --replace", needs_listed=True),
     Verb("image rollback NAME", all_versions=True),
-    Verb("image share NAME PROJECT"), Verb("image unshare NAME PROJECT", all_versions=True),
+    Verb("image share NAME PROJECT"), Verb("image unshare NAME PROJECT", all_versions=True, refusal=NO_MEMBER),
     Verb("image unlink NAME --all", all_versions=True),
     Verb("image deactivate NAME"), Verb("image reactivate NAME"),
-    Verb("image set-format NAME raw"), Verb("image set-replicas NAME 1"),
+    Verb("image set-format NAME raw"), Verb("image set-replicas NAME 1", needs_admin=True),
     Verb("image delete NAME", needs_listed=True), Verb("image delete --name NAME --yes", filters=True),
     Verb("image undelete NAME", deleted=True), Verb("image purge NAME", deleted=True, needs_listed=True),
 ]
@@ -112,7 +116,9 @@ def all_at_once(site, shell, verb):
     spared += [] if verb.all_versions else [old]
     before, done = [site.state(verb, image) for image in spared], site.run(shell, verb, name)
     is_found = not any(words in done.stderr for words in ("its ID", "an ID", "No image found"))
-    return is_found and [site.state(verb, image) for image in spared] == before or done
+    refusal = "needs the role admin" if verb.needs_admin and shell.project == site.web.project else verb.refusal
+    ends_well = done.returncode == (3 if refusal else 0) and refusal in done.stderr
+    return ends_well and is_found and [site.state(verb, image) for image in spared] == before or done
 
 
 def takes_image(command):

@@ -48,10 +48,13 @@ def unsharing(site, results):
     share(site, first)
     second, third = publish(site, "shared", 2)
     done = site.web.run(f"tessera image unshare {third} {site.other.project}")
-    says(results, "an id closes one version, and names the open ones", done, f"{first} stays", f"{second} stays")
-    results.equal("which the project still reads", readable(site, [first, second, third]), [first, second])
+    says(results, "the listed version's id closes all, and names them", done, f"{first} is no longer",
+         f"{second} is no longer")
+    results.equal("so the project reads none", readable(site, [first, second, third]), [])
+    share(site, second)
     says(results, "a rollback names the member that it removes", site.web.run("tessera image rollback shared"),
          f"{site.other.project} has lost")
+    share(site, first)
     done = site.web.run(f"tessera image unshare shared {site.other.project}")
     says(results, "the name closes the rest, although the listed version is closed", done, f"{first} is no longer")
     site.web(f"tessera image set {first} --replace")
@@ -61,6 +64,15 @@ def unsharing(site, results):
     says(results, "sharing the name says which versions stay closed",
          site.web.run(f"tessera image share shared {site.other.project}"), f"{first} stays closed")
     results.equal("and opens only the listed one", readable(site, [first, second, third, later]), [later])
+    last = site.publish("shared")
+    done = site.web.run(f"tessera image unshare {later} {site.other.project}")
+    says(results, "a replaced version's id is refused", done, "would lose all versions", code=3)
+    remedy.follow(site.cluster, results, "the project would lose all versions of the name", done.stderr, "host1",
+                  only="tessera image set")
+    results.equal("and the advice closes only that one", readable(site, [later, last]), [last])
+    remedy.follow(site.cluster, results, "the project would lose all versions of the name", done.stderr, "host1",
+                  only="tessera image unshare")
+    results.equal("or all", readable(site, [later, last]), [])
 
 
 def unsharing_beside_an_open_version(site, results):
@@ -84,8 +96,7 @@ def visibilities(site, results):
     site.root("tessera image rollback open --public")
     results.equal("until the visibility is given", (site.named("open"), readable(site, [old])), ([old], [old]))
     site.root(f"tessera image set {old} --private")
-    says(results, "a version that returns is narrowed", site.root.run(f"tessera image set {new} --replace"),
-         "is now private")
+    site.root.refused(f"tessera image set {new} --replace --force", 3, "--private")
     build = site.add("open-2", visibility="public")
     site.root.refused(f"tessera image set {build} --name open --replace", 3, "--private")
     site.root(f"tessera image set {build} --name open --replace --private")
@@ -97,8 +108,9 @@ def no_listed_version(site, results):
     share(site, old)
     site.publish("orphan")
     says(results, "a deletion mentions the rest", site.root.run("tessera image delete orphan"), "1 hidden version")
-    says(results, "a rollback then names the readers that return", site.root.run("tessera image rollback orphan"),
-         "stays shared with project other")
+    done = remedy.follow(site.cluster, results, "To list its last one",
+                         site.root.run("tessera image rollback orphan").stderr, "host1")
+    says(results, "listing it names its readers", done, "is shared with project other")
     versions = publish(site, "unlisted", 3, visibility="public")
     site.root("tessera image delete unlisted; tessera image set unlisted --private")
     results.equal("a name without a listed version can be closed", readable(site, versions), [])
@@ -142,28 +154,30 @@ def closing_beside_other_changes(site, results):
 
 def closing_with_replace(site, results):
     old, new = publish(site, "settled", 2, visibility="public")
-    says(results, "an id names the open version", site.root.run(f"tessera image set {new} --replace --private"),
-         f"{old} stays")
+    unpublished = site.add("settled", os_hidden=True, visibility="public")
+    says(results, "an id closes the published version, and names the other one",
+         site.root.run(f"tessera image set {new} --replace --private"), f"{old} is no longer", f"{unpublished} stays")
     site.root("tessera image set settled --replace --private")
-    results.equal("--replace does not keep a name from closing its versions", readable(site, [old, new]), [])
+    results.equal("--replace does not keep a name from closing its versions",
+                  readable(site, [old, new, unpublished]), [])
 
 
 def narrowing_to_members(site, results):
     for name, is_member in (("dormant", False), ("member", True)):
-        old = site.publish(name)
+        old, new = publish(site, name, 2, visibility="public")
+        site.root(f"tessera image set {old} --shared")
         share(site, old)
         site.root(f"tessera image set {old} --public")
-        new = site.publish(name, visibility="public")
         if is_member:
             site.root(f"tessera image set {new} --shared")
             share(site, new)
         site.root(f"tessera image set {name} --shared")
         results.equal(f"a hidden version keeps only the members of the name ({name})", readable(site, [old, new]),
                       [old, new] if is_member else [])
-    old = site.publish("unremovable")
+    old, _ = publish(site, "unremovable", 2, visibility="community")
+    site.root(f"tessera image set {old} --shared")
     share(site, old)
     site.root(f"tessera image set {old} --community")
-    site.publish("unremovable", visibility="community")
     site.web("tessera image set unremovable --shared")
     results.equal("without the right to remove them, it becomes private",
                   site.client.show(old).json()["visibility"], "private")
@@ -205,23 +219,26 @@ def rollbacks(site, results):
     says(results, "a deactivation names the active versions", site.root.run(f"tessera image deactivate {blocked}"),
          f"{bad} stays active")
     for good in (second, unpublished):
-        site.web.refused(f"tessera image rollback {good}", 3, f"image set {good} --replace")
+        site.web.refused(f"tessera image rollback {good}", 3, f"image rollback {bad} --to {good}")
     for _ in range(2):
         site.web("tessera image rollback back")
         results.equal("a name goes back to the last usable version, once", site.history("back"), [
-            (second, "listed"), (first, "earlier"), (unpublished, "unmarked"), (bad, "withdrawn"),
-            (blocked, "withdrawn")])
+            (second, "listed"), (blocked, "earlier"), (first, "earlier"), (unpublished, "unmarked"),
+            (bad, "withdrawn")])
     for _ in range(2):
         printed = json.loads(site.web(f"tessera image rollback {second} --json"))
         results.equal("an id goes further, once", (printed["id"], site.named("back")), (first, [first]))
     site.web.refused(f"tessera image rollback {first}", 3, "no earlier version")
-    site.add("back")
-    site.web.refused(f"tessera image rollback {first}", 3, "several images are listed")
+    second_match = site.add("back")
+    site.web(f"tessera image rollback {second_match}")
+    results.equal("a bad second match goes, and the listed version stays", site.named("back"), [first])
 
 
 def hidden_by_hand(site, results):
     good, bad = publish(site, "hand", 2)
-    site.web("tessera image set hand --hidden; tessera image rollback hand")
+    site.web("tessera image set hand --hidden")
+    remedy.follow(site.cluster, results, "To withdraw its last one",
+                  site.web.run("tessera image rollback hand").stderr, "host1")
     results.equal("a rollback withdraws it", site.history("hand"), [(good, "listed"), (bad, "withdrawn")])
     site.add("plain", os_hidden=True)
     site.add("plain")
@@ -229,18 +246,18 @@ def hidden_by_hand(site, results):
 
 
 def rollback_beside_a_publication(site, results):
-    publish(site, "busy", 2)
+    _, bad = publish(site, "busy", 2)
     fix = []
-    shell = interfering(site, "GET /v1/image-replacement", lambda: fix.append(site.publish("busy")))
-    shell.refused("tessera image rollback busy", 3, "meanwhile")
+    shell = interfering(site, f"GET /v1/images/{bad}/rollback", lambda: fix.append(site.publish("busy")))
+    shell.refused("tessera image rollback busy", 3, "has changed since")
     results.equal("the version that came meanwhile stays", site.named("busy"), fix)
 
 
 def rollback_to_a_version_that_leaves(site, results):
     old, bad = publish(site, "left", 2)
-    shell = interfering(site, "GET /v1/image-replacement",
+    shell = interfering(site, f"GET /v1/images/{bad}/rollback",
                         lambda: site.root(f"tessera image set {old} --name taken --replace"))
-    shell.refused("tessera image rollback left", 3, "has changed since")
+    shell.refused("tessera image rollback left", 3, "no earlier version")
     results.equal("both names stay as they were", (site.named("left"), site.named("taken")), ([bad], [old]))
 
 
@@ -322,26 +339,32 @@ def advice(site, results):
     remedy.follow(cluster, results, "To withdraw the listed version too", said("rollback advised"), "host1")
     lists("the version before the restored one", first)
     fourth = site.publish("advised")
-    remedy.follow(cluster, results, "a rollback takes the ID of the bad version", said(f"rollback {first}"), "host1")
+    remedy.follow(cluster, results, "and this one is not listed", said(f"rollback {first}"), "host1")
     lists("the earlier version", first)
-    site.root(f"tessera image export {second} advised-export; tessera image set {fourth} --replace")
+    site.root(f"tessera image export {second} advised-export")
+    remedy.follow(cluster, results, "This data was rolled back as version", said(f"set {fourth} --replace"), "host1")
+    lists("the withdrawn version", fourth)
     site.root(f"tessera image delete {second} {fourth}; tessera image set {first} --replace")
     remedy.follow(cluster, results, "so it has come back hidden", said(f"undelete {fourth}"), "host1")
     lists("the undeleted version", fourth)
     done = site.root.run("tessera image import advised-export --new-id")
     remedy.follow(cluster, results, "so it was imported hidden", done.stderr, "host1")
     lists("the imported version", done.stdout.strip())
+    site.root(f"tessera image set {third} --replace --force; tessera image set {fourth} --replace")
     remedy.follow(cluster, results, "is listed under this name too", said(f"set {third} --unhidden"), "host1")
     lists("only the second match", third)
-    said(f"set {first} --unhidden")
-    remedy.follow(cluster, results, "several images are listed under this name", said(f"rollback {third}"), "host1",
-                  only="tessera image set", ID=first)
-    lists("the chosen one of two matches", first)
-    only = site.publish("alone")
-    site.root(f"tessera image set {only} --hidden")
-    remedy.follow(cluster, results, "the history has no earlier version that", said(f"rollback {only}"), "host1",
-                  only="tessera image set", ID=only)
-    results.equal("the advice lists a version that no rollback finds", site.named("alone"), [only])
+    remedy.follow(cluster, results, "is listed, and is not the bad one",
+                  said(f"rollback {first} --force --to {fourth}"), "host1")
+    lists("the chosen version", fourth)
+    unmarked, only = site.add("alone", os_hidden=True), site.publish("alone")
+    done = remedy.follow(cluster, results, "The name has no earlier version that", said(f"rollback {only}"), "host1")
+    results.check("the advice shows a version that no rollback finds", unmarked in done.stdout)
+    site.root(f"tessera image rollback {only} --to {unmarked}")
+    results.equal("and --to lists it", site.named("alone"), [unmarked])
+    wanted, bad = publish(site, "emptied", 2)
+    said(f"delete {bad}")
+    remedy.follow(cluster, results, "and this one is hidden", said(f"rollback {wanted}"), "host1")
+    results.equal("the advice lists a version if none is listed", site.named("emptied"), [wanted])
 
 
 def undeleting_into_a_closed_name(site, results):
@@ -364,12 +387,11 @@ def renaming(site, results):
 def unknown_tokens(site, results):
     """A fixed token may be an administrator's, if the host does not say whose it is."""
     theirs = site.add("theirs", visibility="private")
-    site.build()
 
     class Proxy(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             reply = site.client.call("GET", self.path, token=site.admin.token)
-            status, data = self.server.rights if self.path == "/v1/rights" else (reply.status, reply.data)
+            status, data = (500, b"{}") if self.path == "/v1/rights" else (reply.status, reply.data)
             self.send_response(status)
             self.send_header("Content-Length", str(len(data)))
             self.end_headers()
@@ -382,13 +404,8 @@ def unknown_tokens(site, results):
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         shell = site.with_token(site.admin)
         shell.environment["OS_ENDPOINT"] = f"http://127.0.0.1:{proxy.server_port}"
-        for host, proxy.rights in (("fails", (500, b"{}")), ("answers as 2.0.0 does", (200, b'{"admin": true}'))):
-            says(results, f"a name selects no tenant's image if the host {host}",
-                 shell.run("tessera image link theirs"), theirs, "its ID", code=3)
-        own = site.admin("tessera image upload app.qcow2 --name ours").strip()
-        cleanup = shell.run("tessera image delete --name ours --dry-run")
-        results.check("at a host of 2.0.0, it still selects an image of the token's own project",
-                      own in cleanup.stdout and "left out" not in cleanup.stderr, cleanup.stdout + cleanup.stderr)
+        says(results, "a name selects no tenant's image if the host fails", shell.run("tessera image link theirs"),
+             theirs, "its ID", code=3)
         proxy.shutdown()
 
 

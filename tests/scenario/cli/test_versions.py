@@ -69,7 +69,8 @@ def follow_recipe(site, results, shell, name, publish):
     results.equal("the table has the newest first", [row.split()[0] for row in table.splitlines()[1:]], builds)
     results.equal("the rollback leaves both copies of the bad build behind", site.named(name), [builds[2]])
     twice("Clean up")
-    results.equal("the listed version and the three earlier ones stay", site.versions(name), ([builds[2]], builds[3:]))
+    results.equal("the listed version and the three earlier ones stay, and so do the withdrawn ones", site.versions(name),
+                  ([builds[2]], builds[:2] + builds[3:]))
     return builds
 
 
@@ -109,9 +110,12 @@ def equal_versions(site, results):
     first = site.web(upload).strip()
     site.web(f"tessera image set {first} --protected")
     results.equal("protection does not make a version differ", json.loads(site.web(f"{upload} --json"))["id"], first)
-    for options in ("--tag new", "--property hw_rng_model=virtio", "--min-ram 1G", "--community"):
+    for options in ("--tag new", "--property hw_rng_model=virtio", "--min-ram 1G"):
         before = site.web(upload).strip()
         results.check(f"{options} makes a new version", site.web(f"{upload} {options}").strip() != before)
+    before = site.web(upload).strip()
+    results.equal("another visibility keeps the id", (site.web(f"{upload} --community").strip(), site.web.fields("twin", "visibility")),
+                  (before, ["community"]))
     site.web("tessera image set twin --shared")
     site.web(f"tessera image set {first} --replace; tessera image deactivate {first}")
     results.check("a deactivated version is replaced", site.web(upload).strip() != first)

@@ -1,4 +1,5 @@
-/* A switch opens no name unasked, and leaves a history. An undeletion follows both. */
+/* A switch opens no name unasked, and leaves a history. Rollbacks, removals of members and
+ * undeletions follow both. */
 #include "versions.h"
 
 #include "tessera/base/str.h"
@@ -57,6 +58,27 @@ static struct version publish(const char *name, const char *visibility)
     return v;
 }
 
+/* The host that has the data of every image is up. */
+static json_t *no_faults(void)
+{
+    return json_pack("{s:[{s:i, s:s, s:[s], s:s}]}", "hosts", "id", 1, "name", "h1", "roles",
+                     "image", "state", "up");
+}
+
+static int roll_back(struct version bad, struct replace_request request)
+{
+    json_auto_t *faults = no_faults();
+    request.faults = faults;
+    return switch_to(bad, request);
+}
+
+static int remove_as(const struct caller *caller, struct version v, const char *project)
+{
+    struct answer a = {0};
+    image_member_remove(&w.ctx, caller, v.id, project, answer_cb, &a);
+    return finish(&a);
+}
+
 static void unshare_from(struct version v, const char *project)
 {
     apply(json_pack("{s:s, s:s, s:s}", "op", "member.remove", "id", v.id, "member", project));
@@ -76,26 +98,81 @@ static void undelete(struct version v)
 
 /* --- the history ------------------------------------------------------------------------------ */
 
-static void going_back_withdraws_what_it_passes(void **state)
+static void publishing_an_earlier_version_withdraws_nothing(void **state)
 {
     (void)state;
-    struct version first = active("app", "p1", "shared", false), good = publish("app", "shared");
+    struct version first = active("app", "p1", "shared", false), again = publish("app", "shared");
     struct version waiting = active("app", "p1", "shared", true);
-    struct version passed = publish("app", "shared"), bad = publish("app", "shared");
-    check(0 < published(first) && published(first) < published(good));
-    check_ok(switch_to(good, plain));
+    struct version passed = publish("app", "shared"), last = publish("app", "shared");
+    check(0 < published(first) && published(first) < published(again));
+    check_ok(switch_to(again, plain));
     check_str(value_of(first, VERSION_STATE), VERSION_EARLIER);
-    check_str(value_of(good, VERSION_STATE), VERSION_RESTORED);
-    check_str(value_of(passed, VERSION_STATE), VERSION_WITHDRAWN);
-    check_str(value_of(bad, VERSION_STATE), VERSION_WITHDRAWN);
+    check_str(value_of(again, VERSION_STATE), VERSION_RESTORED);
+    check_str(value_of(passed, VERSION_STATE), VERSION_EARLIER);
+    check_str(value_of(last, VERSION_STATE), VERSION_EARLIER);
+    check(published(again) > published(last));
     check_int(published(waiting), 0);
+}
 
-    check_ok(switch_to(good, (struct replace_request){.visibility = "private"}));
+static void a_rollback_withdraws_twins_until_one_is_forced(void **state)
+{
+    (void)state;
+    struct version good = publish("app", "shared"),
+                   twin = with_data("app", "p1", "shared", true, 1);
+    struct version bad = with_data("app", "p1", "shared", true, 1);
+    check_ok(switch_to(twin, plain));
+    check_ok(switch_to(bad, plain));
+    check_ok(roll_back(bad, plain));
+    check(is_listed(good));
     check_str(value_of(good, VERSION_STATE), VERSION_RESTORED);
-    check_ok(switch_to(passed, plain));
-    check_str(value_of(good, VERSION_STATE), VERSION_EARLIER);
-    check_str(value_of(passed, VERSION_STATE), "");
-    check(published(passed) > published(bad));
+    check_str(value_of(twin, VERSION_STATE), VERSION_WITHDRAWN);
+    unsigned before = fake.submits;
+    check_ok(roll_back(bad, plain));
+    check_int(fake.submits, before);
+
+    struct version nightly = with_data("app", "p1", "shared", true, 1);
+    check_int(switch_to(nightly, plain), TSR_EMEDIA);
+    check_int(switch_to(bad, plain), TSR_EMEDIA);
+    check_ok(switch_to(bad, (struct replace_request){.force = true}));
+    check_str(value_of(bad, VERSION_STATE), "");
+    check_ok(switch_to(nightly, plain));
+}
+
+static void a_rollback_lists_only_a_usable_version_of_the_name(void **state)
+{
+    (void)state;
+    struct version oldest = publish("app", "shared"), skipped = publish("app", "shared");
+    struct version bad = publish("app", "shared"), foreign = active("app", "p2", "shared", true);
+    const char *const unusable[] = {bad.id, foreign.id, skipped.id};
+    apply(
+        json_pack("{s:s, s:s, s:s}", "op", "image.status", "id", skipped.id, "to", "deactivated"));
+    for (size_t i = 0; i < array_len(unusable); i++) {
+        check_int(roll_back(bad, (struct replace_request){.to = unusable[i]}), TSR_ECONFLICT);
+    }
+    check_int(roll_back(bad, (struct replace_request){.to = "app"}), TSR_EINVAL);
+    check_int(roll_back(active("", "p1", "shared", false), plain), TSR_EINVAL);
+    check_ok(roll_back(bad, plain));
+    check(is_listed(oldest));
+    check_str(value_of(skipped, VERSION_STATE), VERSION_EARLIER);
+    check_int(roll_back(oldest, plain), TSR_ECONFLICT);
+}
+
+/* Both requests read the same records, and the publication reaches the log first. */
+static void a_rollback_leaves_a_fix_that_is_published_meanwhile(void **state)
+{
+    (void)state;
+    (void)publish("app", "shared");
+    struct version bad = publish("app", "shared"), fix = active("app", "p1", "shared", true);
+    struct answer publication = {0}, rollback = {0};
+    json_auto_t *faults = no_faults();
+    replace_versions(&w.ctx, &w.owner, fix.id, &plain, answer_cb, &publication);
+    replace_versions(&w.ctx, &w.owner, bad.id,
+                     &(struct replace_request){.faults = faults, .force = true}, answer_cb,
+                     &rollback);
+    check_ok(finish(&publication));
+    check_ok(finish(&rollback));
+    check(is_listed(fix));
+    check_str(value_of(bad, VERSION_STATE), VERSION_WITHDRAWN);
 }
 
 static void a_later_switch_has_a_later_time_whatever_the_clocks_say(void **state)
@@ -123,7 +200,9 @@ static void marks_belong_to_one_name(void **state)
     check_str(value_of(stable, VERSION_STATE), VERSION_EARLIER);
     check(published(rc) > published(stable));
 
-    check_ok(patch_as(&w.admin, stable, json_pack("{s:s, s:s}", "name", "stable", "owner", "p2")));
+    check_ok(patch_as(&w.admin, stable,
+                      json_pack("{s:s, s:s, s:s}", "name", "stable", "owner", "p2",
+                                VERSION_PUBLISHED, value_of(stable, VERSION_PUBLISHED))));
     check_str(value_of(stable, VERSION_STATE), VERSION_EARLIER);
     check_ok(patch_as(&w.admin, stable,
                       json_pack("{s:s, s:s}", "name", "other", VERSION_PUBLISHED,
@@ -135,6 +214,18 @@ static void marks_belong_to_one_name(void **state)
         &w.owner, rc,
         json_pack("{s:s, s:s}", "name", "merged", VERSION_PUBLISHED, "2030-01-01T00:00:00Z")));
     check_str(value_of(rc, VERSION_BUILD), "b-7");
+}
+
+static void marks_belong_to_one_owner(void **state)
+{
+    (void)state;
+    struct version earlier = publish("app", "shared"), listed = publish("app", "shared");
+    check_ok(patch_as(&w.admin, earlier, json_pack("{s:s}", "owner", "p1")));
+    check_str(value_of(earlier, VERSION_STATE), VERSION_EARLIER);
+    check_ok(patch_as(&w.admin, earlier, json_pack("{s:s}", "owner", "p2")));
+    check_str(value_of(earlier, VERSION_STATE), "");
+    check_ok(patch_as(&w.admin, listed, json_pack("{s:s}", "owner", "p2")));
+    check_int(published(listed), 0);
 }
 
 static void only_the_history_is_writable_and_no_protection_hides_it(void **state)
@@ -165,6 +256,7 @@ static void from_must_still_be_listed(void **state)
     check(is_listed(fix));
     check_ok(switch_to(bad, (struct replace_request){.from = fix.id}));
     check_ok(switch_to(bad, (struct replace_request){.from = fix.id}));
+    check_str(value_of(fix, VERSION_STATE), VERSION_WITHDRAWN); /* as release 2.1.0 means it */
     delete_for_now(bad);
     check_int(switch_to(good, (struct replace_request){.from = bad.id}), TSR_ECONFLICT);
     check(!is_listed(good));
@@ -224,6 +316,66 @@ static void a_member_that_is_removed_meanwhile_is_not_handed_on(void **state)
     check_member(next, "gone", NULL);
 }
 
+/* The clean-up reaches the log before the first slice, and the switch before the second. */
+static void a_member_leaves_all_versions_beside_other_changes(void **state)
+{
+    (void)state;
+    enum { VERSIONS = 70, DELETED = 60 };
+    struct version versions[VERSIONS], unpublished = active("app", "p1", "shared", true);
+    for (size_t given = 0; given < 2; given++) {
+        struct answer deletion = {0}, removal = {0}, change = {0};
+        for (size_t i = 0; i < VERSIONS; i++) {
+            versions[i] = publish("app", "shared");
+            if (i == 0) {
+                share(versions[i], "gone", "accepted");
+            }
+        }
+        struct version next = active("app", "p1", "shared", true);
+        image_delete(&w.ctx, &w.owner, versions[DELETED].id, answer_cb, &deletion);
+        image_member_remove(&w.ctx, &w.owner, versions[given == 0 ? 0 : VERSIONS - 1].id, "gone",
+                            answer_cb, &removal);
+        replace_versions(&w.ctx, &w.owner, next.id, &plain, answer_cb, &change);
+        check_ok(finish(&deletion));
+        check_ok(finish(&removal));
+        check_ok(finish(&change));
+        check_member(next, "gone", NULL);
+        for (size_t i = 0; i < VERSIONS; i++) {
+            check_member(versions[i], "gone", NULL);
+        }
+    }
+    share(unpublished, "tester", "accepted");
+    share(versions[0], "tester", "accepted");
+    check_ok(remove_as(&w.owner, unpublished, "tester"));
+    check_member(versions[0], "tester", "accepted");
+}
+
+/* The undeletion reaches the log first, when the removal has read the versions already. */
+static void a_member_leaves_a_version_that_is_undeleted_meanwhile(void **state)
+{
+    (void)state;
+    struct version old = publish("app", "shared");
+    share(old, "gone", "accepted");
+    struct version next = publish("app", "shared");
+    struct answer removal = {0}, undeletion = {0};
+    delete_for_now(old);
+    undelete_image(&w.ctx, &w.owner, old.id, answer_cb, &undeletion);
+    image_member_remove(&w.ctx, &w.owner, next.id, "gone", answer_cb, &removal);
+    check_ok(finish(&undeletion));
+    check_ok(finish(&removal));
+    check_member(old, "gone", NULL);
+}
+
+static void namesakes_without_a_history_keep_their_members(void **state)
+{
+    (void)state;
+    struct version monday = active("backup", "p1", "shared", false);
+    struct version tuesday = active("backup", "p1", "shared", false);
+    share(monday, "auditor", "accepted");
+    share(tuesday, "auditor", "accepted");
+    check_ok(remove_as(&w.owner, monday, "auditor"));
+    check_member(tuesday, "auditor", "accepted");
+}
+
 enum { PROJECTS = 3, EVERYBODY = 1 << PROJECTS, IN_ALL_LISTS = 2 << PROJECTS };
 static const char *const projects[PROJECTS] = {"a", "b", "c"};
 
@@ -279,12 +431,13 @@ static void no_switch_changes_the_readers_unasked(void **state)
         struct version next = drawn_version(drawn[0] % 4 == 0 ? build : name, true);
         const char *wish = drawn[1] % 8 < 4 ? visibilities[drawn[1] % 8] : NULL;
         unsigned before = readers(old), own = readers(next);
+        bool is_withdrawn = strcmp(value_of(next, VERSION_STATE), VERSION_WITHDRAWN) == 0;
         struct answer a = {0};
         replace_versions(&w.ctx, &w.admin, next.id,
                          &(struct replace_request){.name = name, .visibility = wish}, answer_cb,
                          &a);
         int status = finish(&a);
-        check(status == 0 || status == TSR_ECONFLICT);
+        check(status == 0 || status == TSR_ECONFLICT || (status == TSR_EMEDIA && is_withdrawn));
         check(is_listed(next) == (status == 0) && is_listed(old) == (status != 0));
         check_int(readers(old), before);
         if (status != 0) {
@@ -315,9 +468,7 @@ static void no_undeleted_version_has_a_reader_that_the_name_lacks(void **state)
         undelete(gone);
         check(is_listed(listed) && !is_listed(gone));
         check_int(readers(gone) & ~(own & readers(listed)), 0);
-        if (round % 2 != 0) {
-            check_str(value_of(gone, VERSION_STATE), VERSION_WITHDRAWN);
-        }
+        check_int(published(gone), 0);
     }
 }
 
@@ -366,13 +517,19 @@ static void namesakes_without_a_history_come_back_as_they_were(void **state)
     check_str(value_of(monday, "visibility"), "public");
 }
 
-TEST_MAIN(with(going_back_withdraws_what_it_passes),
+TEST_MAIN(with(publishing_an_earlier_version_withdraws_nothing),
+          with(a_rollback_withdraws_twins_until_one_is_forced),
+          with(a_rollback_lists_only_a_usable_version_of_the_name),
+          with(a_rollback_leaves_a_fix_that_is_published_meanwhile),
           with(a_later_switch_has_a_later_time_whatever_the_clocks_say),
-          with(marks_belong_to_one_name),
+          with(marks_belong_to_one_name), with(marks_belong_to_one_owner),
           with(only_the_history_is_writable_and_no_protection_hides_it),
           with(from_must_still_be_listed), with(flawed_data_replaces_only_its_like),
           with(removing_a_member_needs_its_right),
           with(a_member_that_is_removed_meanwhile_is_not_handed_on),
+          with(a_member_leaves_all_versions_beside_other_changes),
+          with(a_member_leaves_a_version_that_is_undeleted_meanwhile),
+          with(namesakes_without_a_history_keep_their_members),
           with(no_switch_changes_the_readers_unasked),
           with(no_undeleted_version_has_a_reader_that_the_name_lacks),
           with(an_undeleted_version_keeps_what_the_name_still_has),

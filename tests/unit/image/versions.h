@@ -48,16 +48,24 @@ static inline struct version queued(const char *name, const char *owner, const c
     return v;
 }
 
-static inline struct version active(const char *name, const char *owner, const char *visibility,
-                                    bool hidden)
+/* Versions with the same number as their @data have the same hash. */
+static inline struct version with_data(const char *name, const char *owner, const char *visibility,
+                                       bool hidden, unsigned data)
 {
     struct version v = queued(name, owner, visibility, hidden);
     apply(json_pack("{s:s, s:s, s:s, s:i}", "op", "image.saving", "id", v.id, "session", "s",
                     "host", 1));
-    apply(json_pack("{s:s, s:s, s:s, s:i, s:[i], s:[i], s:o}", "op", "image.activate", "id", v.id,
-                    "session", "s", "size", 1, "replicas", 1, "placement", 1, "manifest",
-                    json_sprintf("%064u", made)));
+    apply(json_pack("{s:s, s:s, s:s, s:i, s:[i], s:[i], s:o, s:s, s:o}", "op", "image.activate",
+                    "id", v.id, "session", "s", "size", 1, "replicas", 1, "placement", 1,
+                    "manifest", json_sprintf("%064u", made), "os_hash_algo", "sha512",
+                    "os_hash_value", json_sprintf("%0128u", data)));
     return v;
+}
+
+static inline struct version active(const char *name, const char *owner, const char *visibility,
+                                    bool hidden)
+{
+    return with_data(name, owner, visibility, hidden, 1000 + made);
 }
 
 static inline void share(struct version v, const char *project, const char *status)

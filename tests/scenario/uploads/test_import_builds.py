@@ -5,7 +5,7 @@ import json
 import random
 
 import lib
-from lib import machines
+from lib import machines, remedy
 from lib.builds import Build, Vendor
 
 RECORD = "os_glance_import_archive"
@@ -114,7 +114,8 @@ def further_disks(site, results):
         said = upload(1, "--unpack")
         results.check(f"a {name} OVA's disk is checked for a second match", f"image {taken} is listed as" in said, said)
         results.equal("and the others get no warning", said.count("is listed as"), 1)
-        host.must("image", "delete", taken, "--yes")
+        remedy.follow(site, results, "so clients that look for that name fail", said, "host1")
+        results.check("its advice hides the other image", host.call("GET", f"/v2/images/{taken}").json()["os_hidden"])
         old = [images(host)[f"{name}-disk{number}"]["id"] for number in (2, 3)]
         said = upload(2, "--disk", "1", "--replace")
         results.check("a replacement names the old disks", all(f"({i}) stays listed" in said for i in old), said)

@@ -207,8 +207,9 @@ def changes(cluster, admin, results):
 
 def versions(cluster, admin, results):
     good, bad = (upload(admin, bytes(lib.Noise(seed, 20_000))) for seed in (20, 21))
-    for image in (good, bad, good):
+    for image in (good, bad):
         admin.call("POST", f"/v1/images/{image}/replace?name=web")
+    admin.call("POST", f"/v1/images/{bad}/rollback")
 
     def steps(image):
         return [e.get("version") for e in events(cluster, image) if e["kind"] == "image.updated"]

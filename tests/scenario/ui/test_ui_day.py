@@ -174,7 +174,7 @@ def tenant_leaves(me, api):
     offered = api.create("offered to research").json()["id"]
     api.call("POST", f"/v2/images/{offered}/members", {"member": project_ids(api)["research"]})
     dialog(me, "Actions for research", "Delete…")
-    me.check("the question names the share that ends", page.sees("Its share of 1 image ends: offered to research."))
+    me.check("the question names the share that ends", page.sees("Its share of 2 images ends: offered to research,"))
     finish(me, "Delete")
     api.delete(offered)
     me.check("user and project are gone", "research" not in project_ids(api) and not api.call("GET", "/identity/v3/users?name=ann").json()["users"])

@@ -60,6 +60,17 @@ static bool status_shows_divergence(struct world *w)
     return false;
 }
 
+/* A host that has rejoined since then no longer keeps the cluster from forming. */
+static bool has_stopped_over_history(const struct world *w)
+{
+    for (unsigned n = 1; n <= w->host_count; n++) {
+        if (w->hosts[n].met_history && !w->hosts[n].gone) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Hosts stop when they meet another history of what they have committed. If two leaders of one term
  * wrote the histories, the logs look alike, and only the stores differ. Either may need an operator
  * (docs/recovery.md). The invariant holds all the same. */
@@ -68,7 +79,8 @@ static void await_cluster(struct world *w)
     char why[200] = "";
     if (!world_wait(w, has_formed, 200, HEAL_MS) &&
         !world_excuse(w, EXCUSE_two_histories,
-                      w->histories_met || (w->voted_twice && status_shows_divergence(w)))) {
+                      has_stopped_over_history(w) ||
+                          (w->voted_twice && status_shows_divergence(w)))) {
         check_settled_why(w, why, sizeof(why));
         world_fail(w, "the cluster does not form within %d s of healing: %s", HEAL_MS / 1000, why);
     }

@@ -22,6 +22,9 @@ static const struct rate {
     /* It is more frequent with --witness, where 4 of 80 seeds needed it. */
     [EXCUSE_staged_damage] = {100, 60},
     [EXCUSE_open_file] = {17, 13},
+
+    /* It applies only in runs with blind spots. None of 120 needed it with version 2.2.0. */
+    [EXCUSE_two_histories] = {0, 31},
 };
 
 void excuses_add(struct excuse_totals *totals, uint64_t seed, bool has_blind_spots,
@@ -51,7 +54,7 @@ uint64_t excuses_ceiling(const struct excuse_totals *totals, enum sim_excuse exc
 {
     double expected = excuses_expected(totals, excuse);
     uint64_t margin = 0;
-    if (rates[excuse].others == 0) {
+    if (rates[excuse].blind_spots == 0) {
         return UINT64_MAX;
     }
     while ((double)(margin * margin) < 16 * expected) {

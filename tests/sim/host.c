@@ -108,13 +108,19 @@ static bool lacks_entry(const struct sim_host *leader, const struct seen *entry)
 /* The entries of two leaders of one term look alike, so any host may then be in the minority. */
 static void note_outvoted(const struct sim_host *leader, uint64_t term)
 {
-    const struct world *w = leader->w;
+    struct world *w = leader->w;
     uint64_t earlier = term < SIM_TERM_MAX ? w->leader_of[term] : 0;
     bool second_leader = earlier != 0 && earlier != leader->raft_id;
     for (unsigned n = 1; w->rolled_back && n <= w->host_count; n++) {
-        struct seen *host = seen_of(&w->hosts[n]);
+        struct sim_host *h = &w->hosts[n];
+        struct seen *host = seen_of(h);
         if (second_leader || (n != leader->n && lacks_entry(leader, host))) {
             host->outvoted = true;
+        }
+        /* The two leaders, a host that may have voted for both, and those that followed one. */
+        if (second_leader &&
+            (h == leader || h->raft_id == earlier || h->went_back || host->term >= term)) {
+            h->in_double_term = true;
         }
     }
 }
@@ -129,7 +135,7 @@ static bool may_be_damaged(struct sim_host *h)
         }
     }
     return h->rotten || world_excuse(h->w, EXCUSE_rollback_stop, h->went_back) ||
-           world_excuse(h->w, EXCUSE_two_histories, seen_of(h)->outvoted);
+           world_excuse(h->w, EXCUSE_outvoted, seen_of(h)->outvoted);
 }
 
 static void on_fatal(void *host, int code, const char *reason)
@@ -141,8 +147,9 @@ static void on_fatal(void *host, int code, const char *reason)
         world_fail(w, "host %u stops, though its disk never failed: %s (%s)", h->n, reason,
                    err_name(code));
     }
-    if (w->rolled_back && code == TSR_ECORRUPT) {
-        w->histories_met = w->two_histories || (w->voted_twice && !h->rotten);
+    bool took_part = h->in_double_term || (w->two_histories && h->went_back);
+    if (code == TSR_ECORRUPT && took_part && !h->rotten) {
+        h->met_history = true;
     }
     h->process->events.on_fatal(host, code, reason);
 }
@@ -329,6 +336,7 @@ static void rejoined(void *arg)
                (unsigned long long)(host->files.me.raft_id & 0xffff));
     h->w->pair_events[PAIR_rejoin] += host->damage.follows;
     h->rotten = h->went_back = h->fragile = h->outlived = false;
+    h->in_double_term = h->met_history = false;
     sim_fs_bad_write_cancel(h->raft_fs);
     host_restarts(h);
 }

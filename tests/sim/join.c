@@ -114,6 +114,7 @@ static void join_answered(struct meta_submit *req, int status, json_t *result,
     write_contacts(h, via);
     write_identity(h, true);
     h->rotten = h->went_back = h->failing = h->fragile = false;
+    h->in_double_term = h->met_history = false;
     world_note(h->w, "host %u joins as incarnation %llu", h->n,
                (unsigned long long)(h->raft_id & 0xffff));
     host_restart_after(h, 10 + world_below(h->w, 500));

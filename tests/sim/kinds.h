@@ -165,6 +165,7 @@ extern const char *const sim_pair_names[PAIR_COUNT];
     X(old_record)    /* an import took over a record that a rollback brought back */     \
     X(staged_damage) /* an import took over a replica that was damaged after staging */  \
     X(rollback_stop) /* a host stopped over its log, which had been rolled back */       \
+    X(outvoted)      /* or over a leader that lacked its entries after a rollback */     \
     X(slow_return)   /* an upload waited only briefly for a host that had been down */   \
     X(two_histories) /* the cluster did not form again */                                \
     X(from_trash)    /* the status said no, but a trash still had the image */           \

@@ -10,8 +10,9 @@ const char *const sim_excuse_names[EXCUSE_COUNT] = {
 };
 
 static const enum sim_excuse of_data[] = {
-    EXCUSE_late_damage,   EXCUSE_stray_copy, EXCUSE_erased_upload, EXCUSE_no_manifest,
-    EXCUSE_unseen_orphan, EXCUSE_old_record, EXCUSE_staged_damage, EXCUSE_open_file};
+    EXCUSE_late_damage,   EXCUSE_stray_copy,    EXCUSE_erased_upload,
+    EXCUSE_no_manifest,   EXCUSE_unseen_orphan, EXCUSE_old_record,
+    EXCUSE_staged_damage, EXCUSE_open_file,     EXCUSE_two_histories};
 
 /* The first @excused seeds need the excuse, several times. Every fourth one has blind spots. */
 static struct excuse_totals range_of(uint64_t seeds, enum sim_excuse excuse, uint64_t excused)

@@ -930,7 +930,7 @@ paths:
                 image: {type: string}
                 follow:
                   type: boolean
-                  description: With image, which must be listed. The order covers whichever version of its owner and name is listed. Hosts of 2.0.0 refuse it.
+                  description: With image, which must be listed. The order covers whichever version of its owner and name is listed.
                 tag: {type: string}
                 'on': {type: array, items: {type: string}}
                 zone: {type: string}
@@ -3444,7 +3444,7 @@ paths:
         in: query
         description: >-
           The sender has made the image for this stream, and renews the stream every 5 seconds. Each renewal then moves `expires_at`,
-          and the image is deleted if the stream expires. Hosts of 2.0.0 ignore it.
+          and the image is deleted if the stream expires.
         schema: {type: boolean}
       - {name: X-OpenStack-Image-Size, in: header, schema: {type: integer}}
       - {name: X-Image-Meta-Store, in: header, schema: {type: string}}
@@ -3514,7 +3514,6 @@ paths:
       summary: Keep a stream from expiring
       description: >-
         With `piece` and `size`, it also makes the stream long enough for that piece, so that the next one can be sent beside it.
-        Hosts of 2.0.0 ignore these two, and answer 204.
       x-access: open
       security: []
       parameters:
@@ -3705,7 +3704,7 @@ paths:
                 required: [rights, images]
                 properties:
                   admin: {type: boolean, description: Whether the caller is an administrator. The rule context_is_admin can exclude a holder of the role.}
-                  project: {type: string, description: 'The id of the caller''s project, or empty if the login has none. Hosts of 2.0.0 omit it.'}
+                  project: {type: string, description: 'The id of the caller''s project, or empty if the login has none.'}
                   rights: {type: array, items: {type: string}}
                   images: {type: object, additionalProperties: {type: array, items: {type: string}}}
                   members:
@@ -4069,7 +4068,7 @@ components:
       properties:
         id: {type: string}
         name: {type: [string, 'null']}
-        owner: {type: [string, 'null'], description: 'Hosts of 2.0.0 omit it, as they do visibility and os_hidden.'}
+        owner: {type: [string, 'null']}
         visibility: {type: string}
         os_hidden: {type: boolean}
         status: {type: string}

@@ -148,8 +148,8 @@ static bool well_formed(const json_t *body)
            (names || is_text(json_object_get(body, "zone")) || json_bool(body, "all", false));
 }
 
-/* Makes @order follow the name of @record. It keeps `image`, which hosts of 2.0.0 go on reading.
- * The key is not `name`, because the directory lets no two entries have the same one. */
+/* Makes @order follow the name of @record. The key is not `name`, because the directory lets no two
+ * entries have the same one. */
 static int follow_name(const json_t *record, json_t *order, struct err *err)
 {
     if (json_bool(record, "os_hidden", false) || json_str_or(record, "name", "")[0] == '\0') {

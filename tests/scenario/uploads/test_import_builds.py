@@ -114,7 +114,8 @@ def further_disks(site, results):
         said = upload(1, "--unpack")
         results.check(f"a {name} OVA's disk is checked for a second match", f"image {taken} is listed as" in said, said)
         results.equal("and the others get no warning", said.count("is listed as"), 1)
-        remedy.follow(site, results, "so clients that look for that name fail", said, "host1")
+        warning = next((line for line in said.splitlines() if "is listed as" in line), "")
+        remedy.follow(site, results, "so clients that look for that name fail", warning, "host1")
         results.check("its advice hides the other image", host.call("GET", f"/v2/images/{taken}").json()["os_hidden"])
         old = [images(host)[f"{name}-disk{number}"]["id"] for number in (2, 3)]
         said = upload(2, "--disk", "1", "--replace")

@@ -26,7 +26,7 @@ VERBS = [
     Verb("image show NAME", reads=True), Verb("image servers NAME", reads=True, refusal="Nova was not asked"),
     Verb("image download NAME --file OUT", reads=True), Verb("image export NAME OUT", reads=True),
     Verb("image locate NAME", reads=True, needs_admin=True), Verb("image verify NAME", reads=True, needs_admin=True),
-    Verb("cache list --image NAME", reads=True, needs_admin=True),
+    Verb("cache list --image NAME", reads=True, needs_admin=True, by_events=True),
     Verb("event list --image NAME", reads=True, by_events=True),
     Verb("image versions NAME", reads=True, all_versions=True), Verb("image links NAME", reads=True, all_versions=True),
     Verb("image accept NAME", reads=True, refusal=NO_MEMBER), Verb("image reject NAME", reads=True, refusal=NO_MEMBER),

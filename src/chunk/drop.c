@@ -191,8 +191,9 @@ static int discard_manifest(struct chunk_req *req)
         return rv;
     }
     int64_t due_s = collect_due_s(req->chunks, drop->reason == DROP_DELETED);
-    if (drop->reason == DROP_SURPLUS) {
-        trash_end_keep_claims(req->chunks, &drop->id, due_s);
+    rv = drop->reason == DROP_SURPLUS ? trash_end_keep_claims(req->chunks, &drop->id, due_s) : 0;
+    if (rv != 0) {
+        return rv;
     }
     rv = store->ops->discard(store, CHUNK_MANIFEST, &drop->id, due_s);
     if (rv != 0 && rv != TSR_ENOENT) {

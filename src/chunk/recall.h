@@ -39,8 +39,9 @@ void trash_serve(struct chunks *c);
 void trash_upkeep(struct chunks *c);
 
 /* trash_end.c. Blocking: stores the claims of a surplus replica, whose manifest is about to enter
- * the trash with @due_s. If that fails, its data stays until then. */
-void trash_end_keep_claims(struct chunks *c, const struct chunk_id *manifest, int64_t due_s);
+ * the trash with @due_s. Fails if the index cannot be read. A disk that cannot store them keeps the
+ * data until then, so that a full disk can still drop replicas. */
+int trash_end_keep_claims(struct chunks *c, const struct chunk_id *manifest, int64_t due_s);
 
 /* Blocking: deletes the damaged files of a chunk whose good bytes the caller has. Returns the bytes
  * that they took. */

@@ -29,12 +29,13 @@ enum {
     LIST_SLICE = 1024,
 };
 
-void trash_end_keep_claims(struct chunks *c, const struct chunk_id *manifest, int64_t due_s)
+int trash_end_keep_claims(struct chunks *c, const struct chunk_id *manifest, int64_t due_s)
 {
     struct chunk_claim *claims = NULL;
     buf_auto_t kept = {0};
     size_t count = 0;
-    bool complete = claims_read(c, manifest, &claims, &count) == 0;
+    int rv = claims_read(c, manifest, &claims, &count);
+    bool complete = rv == 0;
     for (size_t i = 0; complete && i < count; i++) {
         /* These two protect nothing. No tombstone of an image explains any of the other kinds. */
         if (claims[i].kind != CLAIM_COPY && claims[i].kind != CLAIM_PIECE) {
@@ -46,6 +47,7 @@ void trash_end_keep_claims(struct chunks *c, const struct chunk_id *manifest, in
     if (complete && kept.size > 0) {
         claim_files_write(c, manifest, due_s, &kept);
     }
+    return rv;
 }
 
 struct trash_file {

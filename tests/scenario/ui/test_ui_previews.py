@@ -140,12 +140,13 @@ def upload_ends_behind_the_question(me, library):
     before = library.states()
     me.page.js("""((real) => {
       const released = new Promise((resolve) => (window.release = resolve));
-      window.fetch = (url, init) => (url.endsWith('/seal') ? released.then(() => real(url, init)) : real(url, init));
+      window.fetch = (url, init) => (url.endsWith('/seal') ? (window.sealing = released.then(() => real(url, init))) : real(url, init));
     })(window.fetch)""")
     with tempfile.NamedTemporaryFile(suffix=".img") as file:
         ui_uploads.write_file(file.name, 8192)
         ui_uploads.choose_files(me.page, file.name)
         answer(me, "Upload")
+        lib.wait_for(lambda: me.page.js("!!window.sealing"), 60)  # before anything is sent, Cancel asks nothing
         me.click("Cancel", ".up")
         me.page.js("release()")
         me.sees("is ready", 60)

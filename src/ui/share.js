@@ -9,7 +9,7 @@ import {
 import { ask, ifStopped, show, workIn } from './dialog.js';
 import { projectName } from './directory.js';
 import { Failure, unlessGone } from './failure.js';
-import { HISTORY, endOfId, openness, publishedAt } from './history.js';
+import { HISTORY, endOfId, openness, publishedAt, versionMark } from './history.js';
 import { nameOf, ownerOf, readAbout, reread, warnOfSecondMatch } from './list.js';
 import { otherVersions, remarkOn, whichVersion } from './preview.js';
 import { mayNow } from './rights.js';
@@ -169,11 +169,13 @@ export function share(image) {
 
 // ---- the owner --------------------------------------------------------------------------------
 
-/** The published versions go with the listed one, so that the new owner can roll back, and withdrawn data stays out. */
+const isEarlier = (version) => versionMark(version) === 'earlier';
+
+/** The earlier versions go with the listed one, so that the new owner can roll back. */
 function versionsOfOwner(hidden) {
-  const rest = hidden.filter((version) => !publishedAt(version));
+  const rest = hidden.filter((version) => !isEarlier(version));
   return [
-    remarkOn(hidden.filter(publishedAt), 'These published versions go with it.', 'Published versions'),
+    remarkOn(hidden.filter(isEarlier), 'These earlier versions go with it.', 'Earlier versions'),
     remarkOn(rest, 'These hidden versions keep their owner.', 'Other versions'),
   ];
 }
@@ -193,7 +195,7 @@ async function giveAway({ image, hidden }, owner, signal) {
   const ifAsShown = (change) => asShown(image, PREVIEWED, change, { owner });
   await ifAsShown(() => null);
   const help = 'The listed version has kept its owner too. Press Change owner again to go on.';
-  await changeVersions(image, hidden.filter(publishedAt), give, 'with the former owner', signal).catch((error) =>
+  await changeVersions(image, hidden.filter(isEarlier), give, 'with the former owner', signal).catch((error) =>
     Promise.reject(Object.assign(error, { help: `${error.help ?? ''} ${help}` })),
   );
   await warnOfSecondMatch(await ifAsShown((headers, present) => give(present, { headers })));

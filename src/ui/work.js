@@ -14,9 +14,9 @@ export function free(data) {
 
 /** The digest in hexadecimal digits. Frees the data. */
 export async function sha256(data) {
-  const sum = await crypto.subtle.digest('SHA-256', data);
-  free(data);
-  return hex(sum);
+  const sum = crypto.subtle.digest('SHA-256', data);
+  free(data); // the browser has made its own copy, and an upload reads other pieces meanwhile
+  return hex(await sum);
 }
 
 /** The user has canceled the work before this step began, so the step has changed nothing. */

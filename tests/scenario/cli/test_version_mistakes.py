@@ -124,6 +124,17 @@ def public_by_mistake(site, results):
     results.equal("and the mistake is no longer public", site.client.show(bad).json()["visibility"], "shared")
 
 
+def rollback_with_the_wrong_visibility(site, results):
+    old = site.publish("twice")
+    bad = site.publish("twice", visibility="public")
+    site.root(f"tessera image rollback {bad} --public")
+    for word in (bad, "twice", f"twice --to {old.upper()}"):
+        done = site.root.run(f"tessera image rollback {word} --shared")
+        says(results, "a second rollback says that it closes nothing", done, "the name stays public")
+    remedy.follow(site.cluster, results, "a repeated rollback changes nothing", done.stderr, "host1")
+    results.equal("the advice closes all versions", readable(site, [old, bad]), [])
+
+
 def fix_after_a_deletion(site, results):
     share(site, site.publish("pulled"))
     site.web(f"tessera image delete {site.publish('pulled')}")
@@ -188,8 +199,9 @@ def body(cluster, results):
     with site.client:
         # The events come first, because those of a burst are only counted.
         for story in (events_of_a_namesake, repeated_publication, nightly_copy, bad_build_that_is_no_longer_listed,
-                      preview, backups_of_a_server, removal_by_a_stock_client, public_by_mistake, fix_after_a_deletion,
-                      version_for_another_owner, name_for_another_owner, community_versions):
+                      preview, backups_of_a_server, removal_by_a_stock_client, public_by_mistake,
+                      rollback_with_the_wrong_visibility, fix_after_a_deletion, version_for_another_owner,
+                      name_for_another_owner, community_versions):
             results.note(story.__name__)
             story(site, results)
 

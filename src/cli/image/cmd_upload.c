@@ -203,12 +203,6 @@ static int upload_file(struct cli *cli, const struct upload_options *o, json_t *
 
 /* --- the command ---------------------------------------------------------------------------- */
 
-static bool declares_format(const struct upload_options *o, const json_t *fields)
-{
-    return o->format != NULL || o->container != NULL || json_str(fields, "disk_format") != NULL ||
-           json_str(fields, "container_format") != NULL;
-}
-
 /* A person is asked, in place of the refusal that a script gets. */
 static bool wants_unpacking(const struct cli *cli, const struct upload_options *o)
 {
@@ -309,7 +303,7 @@ int cmd_image_upload(struct cli *cli)
         return CLI_FAILED;
     }
     nova_values_warn(fields);
-    o.wants_disk = !declares_format(&o, fields) && !is_signed(fields);
+    o.wants_disk = o.format == NULL && o.container == NULL && !is_signed(fields);
     o.unpack = o.unpack || wants_unpacking(cli, &o);
     o.rewrites = o.convert == NULL && !is_signed(fields) &&
                  (o.format == NULL || strcmp(o.format, "vmdk") == 0);

@@ -202,6 +202,7 @@ static int convert(struct source *s, const struct input *in, const char *target)
                    target);
     s->properties = s->properties != NULL ? s->properties : tsr_need(json_object());
     unpack_add_note(s->properties, note);
+    s->end_unproven = false; /* the input was whole, even if the disk in it is trimmed */
     return replace_file(s, fd);
 }
 

@@ -19,7 +19,7 @@
 /* A vendor may leave out the unused end of a disk, but in a pipe that looks like a broken one. */
 bool source_is_cut(const struct source *s, const struct inspect_verdict *verdict)
 {
-    return s->end_unproven && verdict->missing_bytes > 0;
+    return s->end_unproven && (verdict->missing_bytes > 0 || s->lacks_footer);
 }
 
 static bool is_refused(const struct source *s)
@@ -52,17 +52,20 @@ void source_print_verdict(struct source *s, const char *id, struct format_offer 
     if (s->strict && s->verdict.unreadable) {
         wrong_format_print_obstacle(s->path, s->obstacle, true);
     }
-    if (s->finding.code != 0) {
+    bool is_cut = source_is_cut(s, &s->verdict);
+    if (is_cut && s->lacks_footer) {
+        (void)fprintf(stderr, "tessera: the end of %s is missing: %s\n", s->path, s->finding.msg);
+    } else if (s->finding.code != 0) {
         (void)fprintf(stderr, "tessera: %s%s: %s\n", level, s->path, s->finding.msg);
     }
     if (s->verdict.missing_bytes > 0) {
-        bool is_cut = source_is_cut(s, &s->verdict);
+        bool may_be_trimmed = is_cut && !s->verdict.cut_off;
         format_bytes((int64_t)s->verdict.missing_bytes, text);
         (void)fprintf(stderr,
                       "tessera: %sthe end of %s is missing (at least %s), as after an interrupted "
                       "download. To fix it: " MISSING_ADVICE "%s\n",
                       is_cut ? "" : level, s->path, text,
-                      is_cut ? ". If it is published like that, give its --sha256" : "");
+                      may_be_trimmed ? ". If it is published like that, give its --sha256" : "");
     }
 }
 
@@ -71,6 +74,7 @@ void source_print_verdict(struct source *s, const char *id, struct format_offer 
 static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size)
 {
     int64_t virtual_size;
+    bool good_so_far = rv == 0 && size >= (int64_t)sizeof(s->head);
     if (rv == 0) {
         rv = inspect_finish(s->inspect, (uint64_t)size, &virtual_size, err);
     }
@@ -83,6 +87,7 @@ static bool verdict_take(struct source *s, int rv, struct err *err, int64_t size
         s->verdict.data_is = DATA_TYPE_SNAPSHOT;
     } else if (rv == TSR_EMEDIA && !s->bare && !wrapped) {
         s->finding = *err;
+        s->lacks_footer = good_so_far;
     }
     inspect_free(s->inspect);
     s->inspect = NULL;

@@ -31,6 +31,7 @@ struct source {
     bool wants_disk;         /* see upload_options */
     bool no_disk;            /* it is refused, because it is no disk */
     bool end_unproven;       /* it is from a pipe, whose producer may have died */
+    bool lacks_footer;       /* `finding` is about its end, where a VHD or VMDK has a footer */
     bool fixed_vhd;          /* the end of a stream that was taken for raw has shown that */
     struct inspect *inspect; /* of the data in its declared format; NULL: it has ended */
     struct inspect_verdict verdict;

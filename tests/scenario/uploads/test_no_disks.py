@@ -130,6 +130,13 @@ def cut_pipes(site, results):
     vhd = converted(site.dir, "vpc", "-o", "subformat=fixed,force_size=on")
     vhd = producers.replaced(vhd, 458, (4096).to_bytes(4, "little"))
     user.stores("a trimmed disk that a VHD's footer ends", vhd, vhd)
+    for container in ("ovf", "ova"):  # the hosts do not inspect these
+        declared = ("--disk-format", "vhd", "--container-format", container)
+        user.refuses(f"a cut fixed VHD in {container}", ["is missing"], vhd[:len(vhd) // 2], *declared)
+        user.stores("the whole one", vhd, vhd, *declared)
+    whole = user.dir / "whole.qcow2"
+    subprocess.run(["qemu-img", "convert", "-f", "raw", "-O", "qcow2", user.dir / "trimmed.img", whole], check=True)
+    user.stores("a trimmed disk, converted from a whole qcow2,", TRIMMED, whole.read_bytes(), "--convert", "raw")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,6 @@
 /* Sharing: which projects see an image that belongs to another one. */
+#include "tessera/image/member.h"
+
 #include <string.h>
 
 #include "image/change.h"
@@ -199,8 +201,8 @@ static int remove_check(struct meta_view *view, const struct caller *caller, con
     return image_member_get(view, caller, id, project, &member, err);
 }
 
-void image_member_remove(struct image_ctx *ctx, const struct caller *caller, const char *id,
-                         const char *project, image_cb cb, void *arg)
+static void remove_member(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                          const char *project, bool from_all_versions, image_cb cb, void *arg)
 {
     struct err err = {0};
     struct meta_view *view = NULL;
@@ -213,8 +215,23 @@ void image_member_remove(struct image_ctx *ctx, const struct caller *caller, con
         change_answer(ctx, rv, NULL, &err, cb, arg);
         return;
     }
-    expected_submit(
-        ctx, caller, ACT_MEMBER_REMOVE,
-        json_pack("{s:s, s:s, s:s}", "op", "member.remove", "id", id, "member", project),
-        RESULT_NONE, cb, arg);
+    json_t *command =
+        json_pack("{s:s, s:s, s:s}", "op", "member.remove", "id", id, "member", project);
+    if (from_all_versions && command != NULL) {
+        expected_submit_unsharing(ctx, caller, command, cb, arg);
+    } else {
+        expected_submit(ctx, caller, ACT_MEMBER_REMOVE, command, RESULT_NONE, cb, arg);
+    }
+}
+
+void image_member_remove(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                         const char *project, image_cb cb, void *arg)
+{
+    remove_member(ctx, caller, id, project, true, cb, arg);
+}
+
+void member_remove_from_one(struct image_ctx *ctx, const struct caller *caller, const char *id,
+                            const char *project, image_cb cb, void *arg)
+{
+    remove_member(ctx, caller, id, project, false, cb, arg);
 }

@@ -1,6 +1,8 @@
 /* /v2/images/{id}/members. */
 #include "api/image/face.h"
 #include "api/stale.h"
+#include "tessera/base/str.h"
+#include "tessera/image/member.h"
 
 /* Old state does not prove that an image or a membership does not exist. */
 static void refuse(struct api_req *r, int status, const struct err *err)
@@ -70,10 +72,17 @@ void image_members_set(struct api_req *r)
     image_change(r, &step);
 }
 
+/* A migration copies the members of each version, and so says one_version=true. Only an
+ * administrator is believed. */
 static void remove_run(struct api_req *r)
 {
+    const char *one = api_param(r, "one_version");
     api_hold(r);
-    image_member_remove(r->o->image, &r->caller, r->args[0], r->args[1], image_empty_cb, r);
+    if (one != NULL && str_ieq(one, "true") && caller_is_admin(&r->caller)) {
+        member_remove_from_one(r->o->image, &r->caller, r->args[0], r->args[1], image_empty_cb, r);
+    } else {
+        image_member_remove(r->o->image, &r->caller, r->args[0], r->args[1], image_empty_cb, r);
+    }
 }
 
 void image_members_remove(struct api_req *r)

@@ -334,6 +334,30 @@ def closed_before_the_failover(results):
                 results.equal(f"at {where}, the readers of `{name}`", [audience(site, image) for image in new[name]], audiences)
 
 
+def members_of_own_versions(results):
+    """A pairing and a merge change the members of each version alone, and must not take them from the others."""
+    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
+        s, back = Sites(east, west, results), Mirror(second, first, second.host("host1")["api_url"])
+        guest, _, partner = east.project("guest"), west.project("guest"), west.project("partner")
+        versions = [s.release("app", visibility="shared")]
+        east.share(versions[0], guest)
+        versions += [s.release("app", visibility="shared") for _ in range(2)]
+        s.run()
+        second.tessera("host1", "mirror", "promote", "--all", "--yes")
+        second.tessera("host1", "project", "pair", guest, partner)
+        results.equal("a new partner gets every version", [west.image(image)["members"] for image in versions],
+                      [{partner}] * 3)
+
+        west.must("DELETE", f"/v2/images/{versions[2]}/members/{partner}")
+        west.share(versions[2], partner)
+        for image in versions:
+            east.set(image, note="a change that makes the way back merge it")
+        code, _, said = back.run("--adopt", "--promote", "--yes")
+        results.check("the way back ends", code == 0, said)
+        results.equal("a project that has left and come back keeps the listed version",
+                      [east.image(image)["members"] for image in versions], [set(), set(), {guest}])
+
+
 def both_publish(results):
     """East's last build is shared with a partner, and was not mirrored any more. Two backups share a name, but have no history."""
     with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
@@ -388,7 +412,7 @@ def body(first, results):
                      failover):
             results.note(part.__name__)
             part(sites)
-    for story in (both_publish, closed_before_the_failover, second_matches):
+    for story in (both_publish, closed_before_the_failover, members_of_own_versions, second_matches):
         results.note(story.__name__)
         story(results)
 

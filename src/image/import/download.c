@@ -186,6 +186,13 @@ static int retry_or_fail(struct import_job *job, int status, const char *error,
         log_info("image", "import of image=%s task=%s begins again: %s", job->id, job->task, error);
         return import_restart(job, err);
     }
+    uint64_t backoff_ms = backoff_after(d->attempts, BUSY_FIRST_MS, BUSY_MAX_MS);
+    /* The earlier download may have broken off because its server restarts. */
+    if (status == TSR_ECONNECT && reply->size == 0 && job->restarts > 0 &&
+        ++d->attempts < BUSY_ATTEMPTS) {
+        import_job_delay(job, backoff_ms, request);
+        return 0;
+    }
     if (status != 0) {
         job->owner_message = "The download from the server failed.";
         int rv = err_set(err, TSR_EINVAL, "The download from %.80s failed%s: %.140s.", host,
@@ -198,9 +205,7 @@ static int retry_or_fail(struct import_job *job, int status, const char *error,
         return redirect(job, reply->location, err);
     }
     bool busy = code == 429 || code == 502 || code == 503 || code == 504;
-    uint64_t pause_ms = reply->retry_after > 0
-                            ? (uint64_t)reply->retry_after * 1000
-                            : backoff_after(d->attempts, BUSY_FIRST_MS, BUSY_MAX_MS);
+    uint64_t pause_ms = reply->retry_after > 0 ? (uint64_t)reply->retry_after * 1000 : backoff_ms;
     if (busy && pause_ms <= BUSY_MAX_MS && ++d->attempts < BUSY_ATTEMPTS) {
         import_job_delay(job, pause_ms, request);
         return 0;

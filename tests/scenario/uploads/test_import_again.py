@@ -6,6 +6,7 @@ import hashlib
 import http.server
 import json
 import os
+import socket
 import threading
 import time
 
@@ -110,6 +111,28 @@ def servers(site, results):
     results.equal("no attempt leaves data behind", user.host.files(), set())
 
 
+def server_restarts(site, results):
+    """It has no ranges, and refuses connections for a moment."""
+    def answer(listener, data):
+        with listener.accept()[0] as client:
+            listener.close()
+            client.recv(MIB)
+            client.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(OLD), data))
+
+    def restart():
+        answer(first, OLD[:MIB])
+        lib.wait_at_most(lambda: "begins again" in user.host.log(), 60)
+        time.sleep(1)
+        answer(socket.create_server(address), OLD)
+
+    first = socket.create_server(("127.0.0.1", 0))
+    address = first.getsockname()
+    user = Importer(site, import_ports=address[1])
+    user.port = address[1]
+    threading.Thread(target=restart, daemon=True).start()
+    check(results, "the import waits for its server to return", user.run("plain"), OLD)
+
+
 def further_disk(site, results):
     user, old, new = Importer(site), Build(1, 2), Build(2, 2)
     for build, wanted in (old, 0), (new, 1):
@@ -153,4 +176,5 @@ def previous_release(site, results):
 
 if __name__ == "__main__":
     os.environ.setdefault("no_proxy", "127.0.0.1")
-    raise SystemExit(machines.run("import_again", servers, further_disk, quota, time_limit, previous_release))
+    STORIES = (servers, server_restarts, further_disk, quota, time_limit, previous_release)
+    raise SystemExit(machines.run("import_again", *STORIES))

@@ -7,7 +7,7 @@ import { endOfId, lastVersion, openness, publishedAt } from './history.js';
 import { nameOf, readAbout, readNamed, readVersions } from './list.js';
 import { KNOWN_BY, afterLook, differenceOf, expecting } from './shown.js';
 import { count } from './words.js';
-import { Stopped, each, optional } from './work.js';
+import { Stopped, each } from './work.js';
 
 const nameKey = ({ owner, name }) => JSON.stringify([owner, name]);
 
@@ -94,15 +94,6 @@ export async function narrowVersions(listed, visibility, signal) {
   };
   await changeVersions(listed, wider, narrow, 'open', signal);
   return wider;
-}
-
-/** Follows the removal of a member. The hosts leave out unpublished versions, and those of 2.1.0 all others. */
-export async function unshareVersions(listed, project, signal) {
-  const isShared = (image) => image.visibility === 'shared';
-  const remove = (version, options) => isShared(version) && removeMember(version, project, options);
-  const versions = (await versionsWithMembersOf(listed)).filter(isShared);
-  const members = await each(versions, (version) => optional(readAllMembers(version), [project]));
-  await changeVersions(listed, versions.filter((_, n) => members[n].includes(project)), remove, 'shared', signal);
 }
 
 export const linksPath = ({ id }) => `/v1/images/${id}/links`;

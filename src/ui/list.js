@@ -266,10 +266,10 @@ export async function readAbout(image) {
 }
 
 /** The listed or the hidden images of that owner, who may be null: those with the name, or all without one. */
-export async function readNamed({ name, owner }, hidden) {
+export async function readNamed({ name, owner }, hidden, audience = 'visibility=all') {
   const filters = Object.entries({ name: name && `eq:${name}`, owner }).filter(([, value]) => value);
   const query = filters.map(([key, value]) => `&${key}=${encodeURIComponent(value)}`).join('');
-  const { items } = await readList(`/v2/images?limit=${PAGE}&visibility=all&os_hidden=${hidden}${query}`, 'images');
+  const { items } = await readList(`/v2/images?limit=${PAGE}&${audience}&os_hidden=${hidden}${query}`, 'images');
   return items.filter((image) => (image.owner ?? null) === (owner ?? null));
 }
 

@@ -52,6 +52,12 @@ export const may = (right, image) => rightsOf(image)?.names.has(right) ?? !isRea
 /** With how many projects the image is shared, as far as the user may know; undefined until a host has said it. */
 export const memberCount = (image) => rightsOf(image)?.members;
 
+/** The same by the IDs of these images, as it is now. */
+export async function readMemberCounts(images) {
+  const read = async (some) => (await call('GET', `/v1/rights?images=${some.map(({ id }) => id)}`)).members;
+  return Object.assign({}, ...(await each(inParts(images, RIGHTS_AT_ONCE), read)));
+}
+
 /** Whether the user may change that, and the hosts take changes now. */
 export const mayNow = (right, image) => may(right, image) && !frozen();
 

@@ -4,13 +4,14 @@ import { button, formFor, submitButton } from './button.js';
 import { isUnknownId, projectChooser } from './choose.js';
 import {
   changeVersions, hiddenVersionsOf, linksPath, narrowVersions, readCurrent, readLinksOfName, readMembers, removeMember,
-  unshareVersions, versionsWithMembersOf,
+  versionsWithMembersOf,
 } from './closing.js';
 import { ask, ifStopped, show, workIn } from './dialog.js';
 import { projectName } from './directory.js';
 import { Failure, unlessGone } from './failure.js';
 import { HISTORY, endOfId, openness, publishedAt, versionMark } from './history.js';
 import { nameOf, ownerOf, readAbout, reread, warnOfSecondMatch } from './list.js';
+import { readMembersOfVersions, unshareVersions } from './members.js';
 import { otherVersions, remarkOn, whichVersion } from './preview.js';
 import { mayNow } from './rights.js';
 import { Differs, KNOWN_BY, PREVIEWED, asShown, gistOf } from './shown.js';
@@ -45,9 +46,8 @@ async function readSharing(opened) {
     versionsWithMembersOf(image),
     image.name === opened.name ? [] : hiddenVersionsOf([opened]),
   ]);
-  const membersOf = async (version) =>
-    (await optional(readMembers(version), [])).map((member) => ({ project: member.member_id, version }));
-  const behind = (await each(others, membersOf)).flat();
+  const shares = await readMembersOfVersions(others);
+  const behind = shares.flatMap(({ version, projects }) => (projects ?? []).map((project) => ({ project, version })));
   const shown = { image, members, former: about?.former_members ?? [], behind, open: others.filter(isOpenToAll) };
   const kept = `These hidden versions have kept the name “${opened.name}”. This dialog changes nothing for them.`;
   return { ...shown, remarks: [remarkOnOpen(shown), remarkOn(left, kept, 'Versions of the former name')] };

@@ -94,6 +94,31 @@ def member_of_a_hidden_version(me, partner):
     me.answer("Done")
 
 
+def many_versions(me, partner):
+    """One of them has a member of its own, and one was never published, so the hosts leave its member alone."""
+    team, count = me.team, 40
+    versions = shared_name(team, "many", partner)
+    versions += [publish(team, "many", build) for build in range(3, count + 1)]
+    versions.append(team.add("many", b"data", os_hidden=True))
+    team.call("POST", f"/v2/images/{versions[-1]}/members", {"member": partner.id})
+    team.call("POST", f"/v2/images/{versions[5]}/members", {"member": "auditors"})
+    me.page.js("performance.setResourceTimingBufferSize(9999), performance.clearResourceTimings()")
+    opens(me, versions[-2], "Share")
+    asks(me, f"also has {count} hidden versions")
+    asks(me, "still has 1 hidden version")
+    me.click(f"Stop sharing with {partner.id}")
+    me.need(f"!document.querySelector('dialog').innerText.includes('{partner.id}')")
+    left = {version: members(team, version) for version in versions if members(team, version)}
+    me.results.equal("only the other member is left", left, {versions[5]: ["auditors"]})
+    asked = me.page.js("performance.getEntriesByType('resource').filter((e) => e.name.includes('/members')).length")
+    me.results.check("the page does not ask each version for its members", 0 < asked < count / 2, f"{asked} requests")
+    me.click("Stop sharing with auditors")
+    asks(me, "It has no members")
+    me.results.equal("that one can be removed too", members(team, versions[5]), [])
+    me.page.complaints = [text for text in me.page.complaints if "/members/auditors" not in text]  # no member here
+    me.answer("Done")
+
+
 def former_members(me, partner):
     image = me.team.offer("contract", partner, b"data")
     me.team.set(image, visibility="private")
@@ -107,7 +132,7 @@ def run(cluster, results):
     with browser.Browser() as b:
         me, partner = User(b, Team(cluster, "builds"), results).enter(), Team(cluster, "partner")
         for step in (rename, rename_meanwhile, publication_meanwhile, links_after_a_publication,
-                     hidden_version_that_is_open, member_of_a_hidden_version, former_members):
+                     hidden_version_that_is_open, member_of_a_hidden_version, many_versions, former_members):
             if step.__name__ in sys.argv[1:] or not sys.argv[1:]:
                 results.note(step.__name__)
                 step(me, partner)

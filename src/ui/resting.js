@@ -5,7 +5,9 @@ import { heldLocks } from './locks.js';
 import { session } from './session.js';
 import { storedJobs } from './stored.js';
 import { notify, update } from './ui.js';
-import { endJob, imageDeleted, imageIdsOf, imagesOf, jobs, newJob, readRefusal, resumeJob, unlist } from './upload.js';
+import {
+  endJob, imageDeleted, imageIdsOf, imagesOf, jobs, newJob, readRefusal, resumeJob, storedRefusal, unlist,
+} from './upload.js';
 import { each, optional } from './work.js';
 
 /** A job that rests must not promise to go on if its images were deleted, or completed by somebody else. */
@@ -38,7 +40,8 @@ async function checkResting(job) {
 
 async function adopt(stored) {
   const goesOn = stored.method || (stored.disk && imageIdsOf(stored).length); // the hosts may have all that they need
-  const job = newJob({ ...stored, state: goesOn ? 'adopted' : 'broken', fromStore: true });
+  const state = goesOn ? 'adopted' : 'broken';
+  const job = newJob({ ...stored, state, refusal: goesOn ? null : storedRefusal(stored), fromStore: true });
   if (job.user === session?.user.id && !jobs.some(({ key }) => key === job.key)) {
     jobs.push(job);
     await optional(checkResting(job));

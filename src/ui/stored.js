@@ -8,10 +8,10 @@ const SECRET_URL = 'tessera.url.'; // before a job's key
  * fields: of the image; mark: of the file (marks.js); method: of the import from a URL; disk, allDisks, moreDisks:
  * what the hosts are to unpack; images: {slot: {key, id, begun}}; image: the one that gets the file; staged: it has
  * exactly the file; shared: it is an archive's own image; run: what its imports have told the hosts (export.js);
- * replaces: the ID of the listed version.
+ * replaces: the ID of the listed version; refused: {message, help, status} of the request that has ended the last try.
  */
 const STORED_MEMBERS = `fields size mark method disk allDisks moreDisks shared images image upload piece chunk digest
-  staged run replaces`.split(/\s+/);
+  staged run replaces refused`.split(/\s+/);
 
 /** A URL may have a password or a signature, which must not stay in the browser after the tab is closed. */
 export const withoutSecret = (url) => url?.replace(/\/\/[^/?#]*@/, '//').replace(/[?#].*/, '');

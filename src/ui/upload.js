@@ -59,15 +59,19 @@ export const imageIdsOf = (job) => Object.values(job.images).flatMap(({ id }) =>
 /** The job's images as they are now, with null for each that was deleted. */
 export const imagesOf = (job) => each(imageIdsOf(job), (id) => readOrNull(`/v2/images/${id}`));
 
-/** Why the hosts have refused what the job has sent, or nothing. After a reload, only they know it. */
-export async function readRefusal({ upload, image }) {
+/** A refusal before any data was sent, as by a quota, leaves no trace on the hosts. */
+export const storedRefusal = ({ refused }) => refused && new Failure(refused.message, refused);
+
+/** Why the hosts have refused the job, or nothing. They may have done so while no page was open. */
+export async function readRefusal(job) {
+  const { upload, image } = job;
   const found = upload && (await readOrNull(`/v1/uploads/${upload}`));
   if (found?.state === 'failed') {
     return refusalIn(found);
   }
   const about = image && (await readOrNull(`/v1/images/${image}/about`));
   const why = about?.upload_failure ?? (!upload && about?.import_failure);
-  return why && new Failure(why);
+  return why ? new Failure(why) : storedRefusal(job);
 }
 
 async function noteFailure(job, error) {
@@ -87,6 +91,10 @@ async function noteFailure(job, error) {
     job.upload = job.disk ? job.upload : null; // the steps of a packed file find out by themselves
   } else {
     Object.assign(job, { error: await explained(error), state: 'failed' });
+    const { message, help, status } = job.error;
+    if (job.file && status >= 400 && status < 500) {
+      Object.assign(job, { refused: { message, help, status } }).keep();
+    }
   }
 }
 
@@ -98,6 +106,9 @@ async function runJob(job) {
     const stored = storedJobs().find(({ key }) => key === job.key) ?? job;
     const { images, image, upload, digest, staged, shared, run } = stored;
     Object.assign(job, job.fromStore && { images, image, upload, digest, staged, shared, run, fromStore: false });
+    if (job.file && job.refused) {
+      Object.assign(job, { refused: undefined }).keep();
+    }
     const made = await (await steps()).finish(job);
     const { announce, failedSwitch } = await import('./outcome.js');
     if (jobs.includes(job)) {

@@ -91,6 +91,41 @@ def starting_over_still_replaces(me, _):
     me.results.equal("the refused one is gone", me.team.images("os_hidden=true&status=queued"), [])
 
 
+def refused_before_any_data(me, _):
+    """The hosts keep no record of these. The first leaves no image, and the second one without data."""
+    quota = f"/v1/quotas/{me.team.id}"
+    me.team.add("first", DISK)
+    me.team.as_admin("PUT", quota, {"limits": {"image_count_total": 1}})
+    path = file_with(me, "counted.raw", DISK)
+    choose_files(me.page, path)
+    me.answer("Upload")
+    tells(me, ".up", "image_count_total")
+    me.reload()
+    tells(me, ".up", "image_count_total")
+    me.picture("leads-on-quota", narrow=True)
+    me.team.as_admin("PUT", quota, {"limits": {"image_count_total": -1}})
+    me.page.js(HOLD_PIECES)
+    me.page.choose_file(".up input[type=file]", path)
+    me.need("window.held")
+    me.reload(asks=True)
+    tells(me, ".up", "was interrupted")
+    me.page.choose_file(".up input[type=file]", path)
+    has_images(me, "with a higher quota, the same file goes on", "counted", [md5(DISK)])
+
+    me.team.as_admin("PUT", "/v1/settings/image_size_cap", {"value": "1M"})
+    try:
+        choose_files(me.page, file_with(me, "capped.raw", DISK * 256))
+        me.answer("Upload")
+        tells(me, ".up", "larger than the limit")
+    finally:
+        me.team.as_admin("PUT", "/v1/settings/image_size_cap", {"value": "1T"})
+    me.reload()
+    if tells(me, ".up", "larger than the limit"):
+        begins_again(me, "capped", file_with(me, "small.raw", DISK))
+        me.answer("Upload")
+        has_images(me, "a smaller file takes its place", "capped", [md5(DISK)])
+
+
 def retried_replacement(me, vendor):
     me.team.add("app", DISK)
     me.click("Import from URL")
@@ -225,8 +260,8 @@ def plain_http(me, _):
 
 
 STORIES = (starting_over_keeps_the_choices, starting_over_forgets_a_wrong_format, starting_over_still_replaces,
-           retried_replacement, mistyped_further_disk, deleted_during_its_upload, canceled_import,
-           packed_data_at_a_plain_url, namesake_without_data, further_disk_under_a_listed_name,
+           refused_before_any_data, retried_replacement, mistyped_further_disk, deleted_during_its_upload,
+           canceled_import, packed_data_at_a_plain_url, namesake_without_data, further_disk_under_a_listed_name,
            disks_of_the_former_build, next_version_with_nothing_listed, plain_http)
 
 

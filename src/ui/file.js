@@ -1,7 +1,7 @@
 // What a file is, before it is sent. Its first and last bytes show the format. Whether a file without a format is no
 // disk at all is for the hosts' inspection to say, so that the page refuses what the command refuses.
 import { call } from './api.js';
-import { Failure } from './failure.js';
+import { Failure, reworded } from './failure.js';
 import { markOf } from './marks.js';
 import { optional } from './work.js';
 
@@ -31,6 +31,13 @@ function formatOf(data, end) {
 const bytesOf = async (blob) => new Uint8Array(await blob.arrayBuffer());
 const base64url = (data) => btoa(text(data, 0, data.length)).replaceAll('+', '-').replaceAll('/', '_');
 
+/** A host of 2.1.0 takes the route for the address of an upload, to which nothing can be posted. */
+function explainOldHost(error) {
+  const message = 'The host that was asked runs an earlier release of Tessera, and cannot check this file.';
+  const help = 'Reload the page, or choose the file again when all hosts are upgraded.';
+  throw error.status === 405 ? reworded(error, message, help) : error;
+}
+
 /**
  * {mark, format, sure, data_is, packed, unpackable}. With `sure`, the data shows that it is a disk. The last three are
  * the hosts' answer: what the file is in place of a disk, whether a disk may be in it, and whether they can get it out.
@@ -44,5 +51,6 @@ export async function inspect(file) {
   const format = formatOf(data, end);
   const sure = format !== 'raw' || isDisk(data);
   const body = { head: base64url(data), size: file.size, name: sure ? '' : file.name };
-  return { mark, format, sure, ...(format === 'raw' && (await call('POST', '/v1/uploads/inspect', { body }))) };
+  const answer = format === 'raw' && (await call('POST', '/v1/uploads/inspect', { body }).catch(explainOldHost));
+  return { mark, format, sure, ...answer };
 }

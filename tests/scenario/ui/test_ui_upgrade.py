@@ -1,11 +1,12 @@
-"""During an upgrade the page may turn to a host of 2.1.0. That cannot roll back, and removes a member from one version
-only. Needs Chromium."""
+"""During an upgrade the page may turn to a host of 2.1.0. That cannot roll back or inspect a file, and removes a
+member from one version only. Needs Chromium."""
 import sys
 
 import lib
 from lib import browser, machines, releases
 from lib.ui_person import Person
 from lib.ui_tenants import PASSWORD
+from lib.ui_uploads import choose_files
 from lib.ui_versions import asks
 
 
@@ -39,6 +40,12 @@ def host_of_the_previous_release(site, results):
         me.click("Share", "aside")
         me.click("Stop sharing")
         asks(me, "It has no members")
+        me.click("Done", "dialog")
+        me.page.wait("!document.querySelector('dialog')")
+        (old.dir / "saved.img").write_text("<html>Please log in</html>", encoding="utf-8")
+        choose_files(me.page, str(old.dir / "saved.img"))
+        asks(me, "runs an earlier release of Tessera, and cannot check this file")
+        me.check("the file cannot be sent", me.page.js("!document.querySelector('dialog [name=name]')"))
     left = [old.call("GET", f"/v2/images/{image}/members").json()["members"] for image in versions]
     results.equal("the page closes the other versions itself", left, [[], []])
 

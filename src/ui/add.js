@@ -248,7 +248,8 @@ async function examine(form, file) {
   const format = declared || (noDisk ? '' : found.format);
   const fresh = form.restarts ? choicesAgain(form.restarts) : { name: plainName(file.name) };
   const chosen = earlier ? formOf(earlier.fields, earlier) : fresh;
-  return { file, found, earlier, mayUnpack, noDisk, unpack, format, ...chosen };
+  const kept = form.restarts && { visibility: form.visibility }; // the user may have narrowed it since
+  return { file, found, earlier, mayUnpack, noDisk, unpack, format, ...chosen, ...kept };
 }
 
 /** Another file starts the form anew, except for the visibility and the choices of an upload that starts over. */
@@ -297,6 +298,7 @@ export function openUpload(files = [], restarts = null) {
     throw new Failure('Uploads need HTTPS.', { help });
   }
   const form = { ...blank(), file: null, restarts, hint, ready: () => !!form.file && !isRefused(form) };
+  form.visibility = restarts?.fields.visibility ?? form.visibility;
   // Before a file is chosen, the dialog says whether the library takes images at all.
   form.room = roomLeft().catch((error) => ((form.error ??= error), update(), null));
   const over = (event, on) => {

@@ -76,6 +76,20 @@ def starting_over_forgets_a_wrong_format(me, _):
     has_images(me, "the same file is stored in its own format", "web", [md5(DISK)])
 
 
+def starting_over_stays_private(me, _):
+    choose_files(me.page, file_with(me, "web.qcow2", overlay(me.cluster.dir)))
+    me.page.choose("Visibility", "Community: all, if they ask")
+    me.answer("Upload")
+    begins_again(me, "web", file_with(me, "wrong.raw", DISK))
+    me.page.choose("Visibility", "Private: this project")
+    me.page.choose_file("dialog input[type=file]", file_with(me, "right.raw", DISK * 2))
+    tells(me, "dialog .drop", "right.raw")
+    me.answer("Upload")
+    lib.wait_at_most(lambda: me.team.images("visibility=all&name=web&status=active"), 60, 0.2)
+    stored = [image["visibility"] for image in me.team.images("visibility=all&name=web&status=active")]
+    me.results.equal("a further file does not bring the former visibility back", stored, ["private"])
+
+
 def starting_over_still_replaces(me, _):
     me.team.add("app", DISK, hw_firmware_type="uefi")
     choose_files(me.page, file_with(me, "app.qcow2", overlay(me.cluster.dir)))
@@ -259,10 +273,10 @@ def plain_http(me, _):
         tells(plain, "dialog", "Uploads need HTTPS")
 
 
-STORIES = (starting_over_keeps_the_choices, starting_over_forgets_a_wrong_format, starting_over_still_replaces,
-           refused_before_any_data, retried_replacement, mistyped_further_disk, deleted_during_its_upload,
-           canceled_import, packed_data_at_a_plain_url, namesake_without_data, further_disk_under_a_listed_name,
-           disks_of_the_former_build, next_version_with_nothing_listed, plain_http)
+STORIES = (starting_over_keeps_the_choices, starting_over_forgets_a_wrong_format, starting_over_stays_private,
+           starting_over_still_replaces, refused_before_any_data, retried_replacement, mistyped_further_disk,
+           deleted_during_its_upload, canceled_import, packed_data_at_a_plain_url, namesake_without_data,
+           further_disk_under_a_listed_name, disks_of_the_former_build, next_version_with_nothing_listed, plain_http)
 
 
 def run(vendor, chosen, cluster, results):

@@ -97,7 +97,9 @@ static void step_handler(struct api_req *r)
     if (!api_stale_rights(r)) {
         return;
     }
-    bool whole = (r->route->flags & (API_JSON | API_JSON_OPTIONAL | API_NO_BODY)) != 0;
+    /* The identity API ignores a body that it does not expect, as Keystone does. */
+    bool whole =
+        (r->route->flags & (API_JSON | API_JSON_OPTIONAL | API_NO_BODY | API_IDENTITY)) != 0;
     if (!api_key_set(r) || (whole && api_replay_at_once(r))) {
         return; /* otherwise the handler reads the body, which is part of the request */
     }

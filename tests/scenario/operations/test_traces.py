@@ -80,6 +80,16 @@ def refused_deletion(site, results):
     results.equal("and so does its share", site.image(image)["members"], {project["project"]["id"]})
 
 
+def repeated_deletions(site, results):
+    """A client that has lost the reply sends the same key again."""
+    for kind in "project", "user", "domain":
+        made = site.must("POST", f"{V3}/{kind}s", {kind: {"name": "twice", "enabled": False}})[kind]["id"]
+        shared_with(site, f"of the {kind}", made)
+        statuses = [site.call("DELETE", f"{V3}/{kind}s/{made}", headers={"Idempotency-Key": key}).status
+                    for key in ("first", "first", "second")]
+        results.equal(f"the deletion of a {kind} is answered again under its key", statuses, [204, 204, 404])
+
+
 def event_of_a_copy(site, results):
     token = token_in_new_project(site.call, "heir")
     heir = site.must("GET", f"{V3}/projects?name=heir")["projects"][0]["id"]
@@ -194,8 +204,8 @@ def partner_at_the_mirror(site, results):
         results.equal("a public copy is read by all that are enabled", told(), {"member", "stranger"})
 
 
-STORIES = (shares_of_a_project, shares_of_a_domain, refused_deletion, event_of_a_copy, backups_of_an_image,
-           partner_at_the_mirror, caches_of_an_image)
+STORIES = (shares_of_a_project, shares_of_a_domain, refused_deletion, repeated_deletions, event_of_a_copy,
+           backups_of_an_image, partner_at_the_mirror, caches_of_an_image)
 
 
 def body(cluster, results):

@@ -119,7 +119,7 @@ def prepare(east, west, mirror, cache):
     """Returns the good build, the bad one, and the other images with its bytes at each site."""
     good, bad = publish(east, disk(1)), publish(east, disk(2, SECRET))
     tenant = project_id(east, "leaver")
-    at_east = {copy(east, bad, tenant), upload(east, "uploaded again", disk(2, SECRET), os_hidden=True),
+    at_east = {copy(east, bad, tenant), upload(east, "again", disk(2, SECRET), os_hidden=True, protected=True),
                upload(east, "snapshot", disk(3, SECRET), base_image_ref=bad, owner=tenant)}
     must(east, "cache", "warm", bad, "--all", "--wait")
     lib.wait_for(lambda: cache.name in must(east, "cache", "list", "--image", bad), 60, 0.5)
@@ -127,15 +127,21 @@ def prepare(east, west, mirror, cache):
     must(east, "backup", "create", f"{east.cluster.dir}/backups", "--data", "--init")
     if mirror.run()[0] != 0:
         raise lib.ClusterFailure("the first run of the mirror fails")
-    return good, bad, at_east, {copy(west, bad, project_id(west, "leaver"))}
+    deleted = {upload(east, "deleted copy", disk(2, SECRET)),
+               upload(east, "deleted snapshot", disk(7, SECRET), base_image_ref=bad)}
+    for image in deleted | {upload(east, "deleted, but harmless", disk(8))}:
+        east.delete(image)
+    return good, bad, at_east, deleted, {copy(west, bad, project_id(west, "leaver"))}
 
 
 def close_and_find(operator, site, steps, image, closed):
     """Steps 1 and 2 for @image, and then for each image that they find. Adds all of them to @closed."""
     deactivate, show, *lists = steps
+    closed.add(image)
+    if site.call("GET", f"/v2/images/{image}").status == 404:
+        return closed
     if site.image(image)["status"] == "active":
         operator.type(site, [deactivate], BAD=image)
-    closed.add(image)
     checksum = re.search(r"^MD5 +(\w+)", operator.type(site, [show], BAD=image)[0], re.M)[1]
     for found in ids_in("".join(operator.type(site, lists, BAD=image, SUM=checksum))):
         if found not in closed:
@@ -144,7 +150,7 @@ def close_and_find(operator, site, steps, image, closed):
 
 
 def recall(east, west, mirror, cache, tokens, results):
-    good, bad, others, only_west = prepare(east, west, mirror, cache)
+    good, bad, others, deleted, only_west = prepare(east, west, mirror, cache)
     drained = drain_a_holder(east, bad)
     results.check("the drained host has the secret in its trash", drained in places(east.cluster))
     operator = Operator("Recall an image", mirror)
@@ -153,18 +159,18 @@ def recall(east, west, mirror, cache, tokens, results):
     results.equal("step 1 stops the downloads", status_for(east, tokens[east], bad), 403)
     results.equal("and moves the name", [i["id"] for i in east.must("GET", "/v2/images?name=base")["images"]], [good])
 
-    search = [deactivate, *operator.take("tessera image show", *["tessera image list"] * 3)]
+    search = [deactivate, *operator.take("tessera image show", *["tessera image list"] * 4)]
     at_east = close_and_find(operator, east, search, bad, set())
-    results.equal("step 2 finds the copy, the upload and the snapshot", at_east, {bad} | others)
+    results.equal("step 2 finds copies, uploads and snapshots, also deleted ones", at_east, {bad} | others | deleted)
 
     operator.type(west, operator.take("tessera mirror --from"))
     at_west = close_and_find(operator, west, search, bad, set())
-    results.equal("step 3 also finds the second site's copy", at_west, at_east | only_west)
+    results.equal("step 3 also finds the second site's copy", at_west, at_east - deleted | only_west)
     results.equal("and closes all there", {status_for(west, tokens[west], image) for image in at_west} - {404}, {403})
 
-    erase = operator.take("tessera image delete", "tessera image purge", "tessera status --wait")
+    erase = operator.take("tessera image set", "tessera image delete", "tessera image purge", "tessera status --wait")
     for image in at_east:
-        operator.type(east, erase, ID=image)
+        operator.type(east, erase[2:] if image in deleted else erase, ID=image)
     results.equal("after step 4, only the cache and the backups have the secret at the first site",
                   places(east.cluster), {cache.name, "backups"})
     results.equal("and the mirror still has it", places(west.cluster), {"host1"})

@@ -63,6 +63,15 @@ def bad_build_that_is_no_longer_listed(site, results):
     results.equal("and no rollback goes to the bad one", site.named("overtaken"), [good])
 
 
+def nothing_left_to_withdraw(site, results):
+    first, good, bad = publish(site, "spent", 3)
+    site.web(f"tessera image rollback {bad}; tessera image delete {good}")
+    site.web.refused("tessera image rollback spent", 3, f"tessera image set {first} --replace")
+    site.web(f"tessera image delete {first}")
+    said = site.web.refused("tessera image rollback spent", 3, "withdrawn already")
+    results.equal("no command is advised for a withdrawn version", remedy.commands(said), [])
+
+
 def preview(site, results):
     good, blocked = publish(site, "shown", 2)
     bad = site.publish("shown", visibility="public")
@@ -113,6 +122,18 @@ def removal_by_a_stock_client(site, results):
                       (reply.status, readable(site, [*versions, site.publish(name)])), (204, []))
 
 
+def removal_from_one_version(site, results):
+    """A migration asks for that, and only an administrator is believed."""
+    for who, shell, keeps in (("an administrator", site.admin, 1), ("the owner", site.web, 0)):
+        versions = [site.publish(who)]
+        share(site, versions[0])
+        versions.append(site.publish(who))
+        path = f"/v2/images/{versions[1]}/members/{site.other.project}?one_version=true"
+        results.equal(f"what one_version leaves the project if {who} sends it",
+                      (site.client.call("DELETE", path, token=shell.token).status, readable(site, versions)),
+                      (204, versions[:keeps]))
+
+
 def public_by_mistake(site, results):
     old = site.publish("slip")
     share(site, old)
@@ -122,6 +143,15 @@ def public_by_mistake(site, results):
          site.root.run(f"tessera image rollback {bad} --shared"), f"{bad} is no longer more open than shared")
     results.equal("the name has its former audience", (site.named("slip"), readable(site, [old])), ([old], [old]))
     results.equal("and the mistake is no longer public", site.client.show(bad).json()["visibility"], "shared")
+
+
+def removal_from_a_public_name(site, results):
+    share(site, site.publish("opened"))
+    listed = site.publish("opened", visibility="public")
+    said = site.root.refused("tessera image unshare opened other", 3, "that project can still use it")
+    site.root(f"tessera image set {listed} --shared")
+    results.equal("the member has gone, and the command has not said that it stays",
+                  (readable(site, [listed]), "keeps" in said), ([], False))
 
 
 def rollback_with_the_wrong_visibility(site, results):
@@ -199,7 +229,8 @@ def body(cluster, results):
     with site.client:
         # The events come first, because those of a burst are only counted.
         for story in (events_of_a_namesake, repeated_publication, nightly_copy, bad_build_that_is_no_longer_listed,
-                      preview, backups_of_a_server, removal_by_a_stock_client, public_by_mistake,
+                      nothing_left_to_withdraw, preview, backups_of_a_server, removal_by_a_stock_client,
+                      removal_from_one_version, public_by_mistake, removal_from_a_public_name,
                       rollback_with_the_wrong_visibility, fix_after_a_deletion, version_for_another_owner,
                       name_for_another_owner, community_versions):
             results.note(story.__name__)

@@ -4,6 +4,7 @@ import signal
 import tempfile
 
 import lib
+from lib.named_site import NamedSite
 
 V21 = {"Content-Type": "application/openstack-images-v2.1-json-patch"}
 POLICY = """# who may do what
@@ -17,6 +18,7 @@ POLICY = """# who may do what
 "add_member": "False:%(protected)s and project_id:%(owner)s"
 get_image: "project_id:%(owner)s or 'public':%(visibility)s or role:admin"
 """
+SHARING = '{"add_member": "role:admin", "publicize_image": "role:member"}'
 PROPERTIES = """[^x_secret.*]
 create = admin
 read = admin
@@ -152,13 +154,29 @@ def test_scope(cluster, results):
         results.equal("administrators see all", listed, ["here", "there"])
 
 
+def test_dormant_members(cluster, results):
+    """Only administrators may add members, and the owner publishes names that were once shared."""
+    site = NamedSite(cluster, results)
+    with site.client:
+        for visibility in ("public", "community", "shared"):
+            first = site.publish(visibility)
+            site.root(f"tessera image share {first} other; tessera image set {first} --{visibility}")
+            site.build()
+            done = site.web.run(f"tessera image upload app.qcow2 --name {visibility} --replace --{visibility}")
+            results.equal(f"a {visibility} version needs the right only if its members count",
+                          (done.returncode, site.named(visibility) == [first]),
+                          (3, True) if visibility == "shared" else (0, False))
+
+
 def main():
     with tempfile.TemporaryDirectory(prefix="tessera-policies-") as folder:
-        for file, text in (("policy", POLICY), ("properties", PROPERTIES)):
+        for file, text in (("policy", POLICY), ("properties", PROPERTIES), ("sharing", SHARING)):
             with open(os.path.join(folder, file), "w", encoding="utf-8") as f:
                 f.write(text)
         failed = lib.run_test("policies", lambda c, r: test_policies(c, r, folder), hosts=1, settings={
             "policy_file": os.path.join(folder, "policy"), "property_protection_file": os.path.join(folder, "properties")})
+        failed |= lib.run_test("dormant members", test_dormant_members, hosts=1,
+                               settings={"policy_file": os.path.join(folder, "sharing")})
     return lib.run_test("public scope", test_scope, hosts=1, settings={"public_scope": "domain"}) or failed
 
 

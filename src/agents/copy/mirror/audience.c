@@ -81,8 +81,9 @@ static int find_allowed(struct worker *w, const struct item *i, const json_t *la
         o->allowed = json_incref(allowed);
         mirror_note_name(mirror_of(w), i->id, i->name, "name_closed",
                          json_sprintf("this site had closed its name to %s, and the source has "
-                                      "published it without knowing that. The way back closes "
-                                      "this version too, if --promote ends it",
+                                      "published it without knowing that. A run with --adopt "
+                                      "--promote closes this version too, but `mirror promote` "
+                                      "leaves it open",
                                       who));
     }
     return 0;

@@ -342,7 +342,7 @@ export function openUpload(files = [], restarts = null) {
 function methodOf(form) {
   const uri = form.address.trim();
   const unpack = (form.unpack || form.decided) && { unpack: form.unpack };
-  const format = !form.format && { detect_format: true };
+  const format = !form.format && { detect_format: true, refuse_packed: true };
   return { name: 'web-download', uri, ...checksumFor(uri, form.checksum), ...unpack, ...format };
 }
 

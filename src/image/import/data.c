@@ -114,6 +114,20 @@ static int check_machine(const struct import_job *job, struct err *err)
         is.name, is.name);
 }
 
+/* A client that does not wait for the end cannot discard such an image itself. */
+static int check_packed(const struct import_job *job, struct err *err)
+{
+    const struct inspect *i = pipeline_result(job->pipeline)->inspection.inspect;
+    struct data_type is = inspect_verdict(i)->data_is;
+    if (!job->refuse_packed || job->image.signature.size > 0 || !inspect_is_container(is.kind)) {
+        return 0;
+    }
+    return err_set(err, TSR_EMEDIA,
+                   "The data is %s, so no guest can boot it. Unpack it, or choose a format to "
+                   "store it as it is.",
+                   is.name);
+}
+
 /* A server may answer with its login page or a message, and a broken connection may look like the
  * end of the file. A checksum has been compared by now, and shows that the user wants this very
  * data. */
@@ -154,7 +168,8 @@ static void on_sealed(void *arg)
     struct import_job *job = arg;
     struct err err = {0};
     import_turn_end(job);
-    if (check_download(job, &err) != 0 || check_machine(job, &err) != 0) {
+    if (check_download(job, &err) != 0 || check_packed(job, &err) != 0 ||
+        check_machine(job, &err) != 0) {
         import_job_check_data(job, err.code, &err);
         return;
     }

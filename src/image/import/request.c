@@ -131,7 +131,7 @@ static int staged_image_parse(const json_t *method, struct import_request *out, 
 }
 
 /* Our own members of "method": checksum, checksum_url, staged_image, unpack, disk, detect_format,
- * and those that are only recorded. */
+ * refuse_packed, and those that are only recorded. */
 static int options_parse(const json_t *method, struct import_request *out, struct err *err)
 {
     const json_t *value = json_object_get(method, "checksum");
@@ -153,7 +153,7 @@ static int options_parse(const json_t *method, struct import_request *out, struc
     if (rv != 0 || (rv = staged_image_parse(method, out, err)) != 0) {
         return rv;
     }
-    static const char *const flags[] = {"unpack", "detect_format", "all_disks"};
+    static const char *const flags[] = {"unpack", "detect_format", "refuse_packed", "all_disks"};
     for (size_t n = 0; n < array_len(flags) && rv == 0; n++) {
         rv = flag_check(method, flags[n], err);
     }

@@ -51,6 +51,7 @@ static void hand_over_request(struct import_job *from, struct import_job *to)
     to->by_admin = from->by_admin;
     to->taken_over = from->taken_over;
     to->detect_format = from->detect_format;
+    to->refuse_packed = from->refuse_packed;
     to->unpack.required = from->unpack.required;
     to->unpack.forbidden = from->unpack.forbidden;
     to->unpack.follows = from->unpack.follows;

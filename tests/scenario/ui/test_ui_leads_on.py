@@ -208,8 +208,20 @@ def canceled_import(me, vendor):
 
 def packed_data_at_a_plain_url(me, vendor):
     begin_import(me, vendor.publish("download", lzma.compress(DISK)), "app")
-    tells(me, ".done", "packed with xz. Add it again with “Unpack”")
+    if not tells(me, card("app"), "packed with xz, so no guest can boot it. Unpack it"):
+        return
+    me.results.equal("it is not stored", sums_of(me, "app"), [None])
     me.picture("leads-on-packed", narrow=True)
+    me.click("Retry import", card("app"))
+    me.click("Unpack", "dialog")
+    me.answer("Import")
+    has_images(me, "the same image gets the disk", "app", [md5(DISK)])
+    me.click("Import from URL")
+    me.fill("dialog [name=url]", vendor.publish("ramdisk", lzma.compress(DISK)))
+    me.page.choose("Format", "raw")
+    me.answer("Import")
+    has_images(me, "with a format, the packed bytes are stored", "ramdisk", [md5(lzma.compress(DISK))])
+    tells(me, ".done", "packed with xz. Add it again with “Unpack”")
 
 
 def namesake_without_data(me, _):

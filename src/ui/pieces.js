@@ -149,7 +149,7 @@ async function deliver(job, n, lane) {
       if (reply.status === 404) {
         await patiently(job, 'GET', `/v1/uploads/${job.upload}`); // fails if the upload is gone; otherwise only that host does not know it
       }
-      free(await read(pieceOf(job, n))); // a changed file fails like a dead host
+      await bodyOf(job, n); // a changed file fails like a dead host, and this reads it in slices
       job.routes.failed(route);
       // A proxy may also just close the connection. Unlike a host that has died, it then still answers.
       if (status === 200 && (reply.status === 0 || proxyGaveUp(reply)) && (await ask(route.url, token)) === 200) {

@@ -82,9 +82,10 @@ def lookups(site, results):
     for words in (f"quota set {NO_PROJECT} image_count_total=1", f"image set {image} --owner {NO_PROJECT}", f"image share {image} {NO_PROJECT}"):
         site.admin.refused(f"tessera {words}", 3, "no project has the ID")
     gone = site.make("project", name="gone")
-    site.admin(f"tessera image share {image} gone; tessera quota set gone image_count_total=1; tessera project delete gone --yes")
-    site.admin(f"tessera image list --owner {gone}; tessera image unshare {image} {gone}; tessera quota set {gone} image_count_total=")
-    site.tenant(f"tessera image share {site.add('offered', owner=site.demo)} {NO_PROJECT}")
+    site.admin("tessera quota set gone image_count_total=1; tessera project delete gone --yes")
+    offered = site.add("offered", owner=site.demo)
+    site.tenant(f"tessera image share {offered} {gone}")  # a tenant cannot look projects up
+    site.admin(f"tessera image list --owner {gone}; tessera image unshare {offered} {gone}; tessera quota set {gone} image_count_total=")
 
     site.admin("tessera quota set default image_count_total=500; tessera project create default")
     site.admin.refused("tessera quota set default image_count_total=0", 3, "--default")

@@ -352,6 +352,12 @@ row("an unknown project is 404", "admin", f"PUT {V3}/projects/<unknown>/users/<u
 row("on the system", "admin", f"PUT {V3}/system/users/<made>/roles/<role:member>", 204, before=USER)
 row("on a domain", "admin", f"PUT {V3}/domains/default/users/<made>/roles/<role:member>", 204, before=USER)
 
+section("7 Idempotency-Key: revocations")
+FIRST = {"Idempotency-Key": "revoke-<new>", "X-Subject-Token": "<token:fresh>"}
+ONCE = FRESH + [("none", TOKENS, password(BY_ID, ALPHA), {}, {"token:second": "@X-Subject-Token"}), ("admin", f"DELETE {OWN}", None, FIRST)]
+row("the same token again is 204", "admin", f"DELETE {OWN}", 204, before=ONCE, headers=FIRST)
+row("another token is 422", "admin", f"DELETE {OWN}", 422, before=ONCE, headers={**FIRST, "X-Subject-Token": "<token:second>"})
+
 section("7 Idempotency-Key: rights come first")
 KEY = {"Idempotency-Key": "right-<new>"}
 IMG = "/v2/images/<id>"

@@ -216,9 +216,9 @@ static int follow(struct mirror *mi, struct closing *closing, struct err *err)
     closing_stop(closing);
     if (rv == 0) {
         settle_versions(mi);
-        mirror_find_reopened(mi);
         mirror_settle_rivals(mi);
         mirror_tell_departed(mi);
+        rv = mirror_find_reopened(mi, err);
     }
     if (rv == 0 && mi->promote && !atomic_load(&mi->m.stopped)) {
         rv = mirror_find_unserved(mi, err);
@@ -449,13 +449,12 @@ int cmd_mirror(struct cli *cli)
     for (size_t n = 0; n < mi.m.count; n++) {
         json_decref(mi.outcomes[n].strangers);
         json_decref(mi.outcomes[n].dropped);
-        json_decref(mi.outcomes[n].closure);
-        json_decref(mi.outcomes[n].allowed);
     }
     migration_free(&mi.m);
     json_decref(mi.own_history);
     json_decref(mi.promoted);
     json_decref(mi.name_notes);
+    json_decref(mi.reopened);
     free(mi.outcomes);
     return rv;
 }

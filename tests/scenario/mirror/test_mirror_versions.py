@@ -320,8 +320,9 @@ def closed_before_the_failover(results):
             results.equal(f"{words} names the versions that would open a name again, and fails unless it closes them",
                           (code, set(notes["name_closed"])), (wanted, closed))
             results.check("with the project that was removed", ids[east]["removed"] in notes["name_closed"].get(new["unshared"][1], ""), said)
-            results.equal("where west has deleted the evidence, it names the project too",
-                          {image: ids[east]["removed"] in why for image, why in notes["widened"].items()}, {new["cleaned"][1]: True})
+            results.equal("where west has deleted or closed the evidence, it names the project too",
+                          {image: ids[east]["removed"] in why for image, why in notes["widened"].items()},
+                          dict.fromkeys(new["cleaned"] + ([] if "--dry-run" in words else new["pulled"]), True))
         results.equal("a rollback at east outlasts west's publication", east.image(old["bad"]).get("os_glance_version_state"), "withdrawn")
         given = east.image(old["given"])
         results.equal("a merged version takes its history to the name's new owner",
@@ -359,26 +360,6 @@ def members_of_own_versions(results):
         results.check("the way back ends", code == 0, said)
         results.equal("a project that has left and come back keeps the listed version",
                       [east.image(image)["members"] for image in versions], [set(), set(), {guest}])
-
-
-def removed_after_the_failover(results):
-    """East's last builds were not mirrored any more, and west then takes readers from its listed versions."""
-    with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, Site(first) as east, Site(second) as west:
-        s, back = Sites(east, west, results), Mirror(second, first, second.host("host1")["api_url"])
-        guest, guest_at_west = east.project("guest"), west.project("guest")
-        old = {name: s.release(name, visibility="shared") for name in ("unshared", "private")}
-        for image in old.values():
-            east.share(image, guest)
-        s.run()
-        late = {name: s.release(name, visibility="shared") for name in old}
-        second.tessera("host1", "mirror", "promote", "--all", "--yes")
-        west.must("DELETE", f"/v2/images/{old['unshared']}/members/{guest_at_west}")
-        west.set(old["private"], visibility="private")
-        code, _, said = back.run("--adopt", "--promote", "--yes")
-        results.check("the way back ends", code == 0, said)
-        results.equal("a project that west has removed from a name loses east's last build too",
-                      east.image(late["unshared"])["members"], set())
-        results.equal("a version that west has made private closes no other", east.image(late["private"])["members"], {guest})
 
 
 def both_publish(results):
@@ -435,8 +416,7 @@ def body(first, results):
                      failover):
             results.note(part.__name__)
             part(sites)
-    for story in (both_publish, closed_before_the_failover, members_of_own_versions, removed_after_the_failover,
-                  second_matches):
+    for story in (both_publish, closed_before_the_failover, members_of_own_versions, second_matches):
         results.note(story.__name__)
         story(results)
 

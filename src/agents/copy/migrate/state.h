@@ -19,11 +19,6 @@ int state_read(struct site_link *link, const json_t *image, json_t **out, struct
  * access away first, in requests of their own, so that no limit on other fields prevents it. */
 int state_change(struct site_link *to, const char *id, const json_t *have, const json_t *want,
                  struct err *err);
-/* Removes those of the members @have that @want lacks. state_change reaches one version, because
- * the others of its name have states of their own. */
-enum state_reach { STATE_ONE_VERSION, STATE_ALL_VERSIONS };
-int state_remove_members(struct site_link *to, const char *id, json_t *have, const json_t *want,
-                         enum state_reach reach, struct err *err);
 int state_set_active(struct site_link *to, const char *id, bool active, struct err *err);
 
 /* Returns the members of the image here whose state is @have, even if it hides them because it is

@@ -79,19 +79,6 @@ int mirror_was_merged(struct worker *w, const char *id, bool *out, struct err *e
     return rv;
 }
 
-/* A project that the source has removed from its listed version has lost the name. This site may
- * have published further versions, which the source has never had. */
-static int unshare_name(struct site_link *here, const json_t *source,
-                        const struct state_merge *merge, struct err *err)
-{
-    if (json_bool(source, "os_hidden", false) || !merge_is_shared(merge->want)) {
-        return 0;
-    }
-    return state_remove_members(here, json_str_or(source, "id", ""),
-                                json_obj(merge->have, STATE_MEMBERS),
-                                json_obj(merge->want, STATE_MEMBERS), STATE_ALL_VERSIONS, err);
-}
-
 static int apply(struct worker *w, const json_t *source, const json_t *local,
                  struct state_merge *merge, struct outcome *o, struct err *err)
 {
@@ -99,10 +86,8 @@ static int apply(struct worker *w, const json_t *source, const json_t *local,
     const char *id = json_str_or(source, "id", "");
     site_link_auto_t link = site_link_new(&mi->own_images);
     struct worker own = {.m = w->m, .target = link};
-    int rv = unshare_name(&link, source, merge, err);
-    if (rv == 0 && metadata_has_data(local)) {
-        rv = mirror_set_format(&link, id, merge->have, merge->want, err);
-    }
+    int rv =
+        metadata_has_data(local) ? mirror_set_format(&link, id, merge->have, merge->want, err) : 0;
     if (rv != 0 || (rv = state_merge_apply(&own, id, merge, NULL, err)) != 0) {
         return rv;
     }
@@ -175,8 +160,6 @@ int mirror_merge(struct worker *w, const json_t *source, const json_t *local, st
     }
     o->action = ACTION_LEAVE_MERGED;
     o->updated = true;
-    json_decref(o->closure);
-    o->closure = mirror_closure(merge.theirs, merge.want);
     if (mi->m.dry_run && merge.conflict == MERGE_OWNER) {
         return err_set(err, TSR_ECONFLICT, "%s", merge_conflict_text(MERGE_OWNER));
     }

@@ -1,10 +1,13 @@
-/* This site may have closed a name just before the failover, too late for the mirror. The merge
- * keeps the versions closed that both sites have. But those that the source has published since
- * got their readers from its old ones, and would open the name again.
+/* Either site may have closed a name while they were apart. The merge takes each image alone, so it
+ * misses the versions that only the other site has published, and these would open the name again.
  *
- * So the way back merges the audience of a name as it does that of one image. A copy obeys its
- * source, and so it loses these readers only after its promotion. Until then they can read it at
- * the source anyway. The source then takes the closing for a change of this site, and follows it.
+ * So the way back compares each site's last version with the one that the name meant at the
+ * failover. The readers that a site has taken from the name also lose the other site's versions.
+ * Where no record says whether one site has removed a reader or the other has added it, the run
+ * only names it.
+ *
+ * A copy obeys its source, and so nothing is closed before the promotion. That also leaves each run
+ * the same evidence. The source then takes the closing for a change of this site, and follows it.
  *
  * An audience is a state (merge.h) that has only a visibility and members, with the ids here. */
 #include <string.h>
@@ -12,162 +15,359 @@
 #include "agents/copy/migrate/state.h"
 #include "agents/copy/mirror/mirror.h"
 #include "tessera/base/need.h"
+#include "tessera/base/quote.h"
 #include "tessera/base/scoped.h"
 #include "tessera/model/image_version.h"
 
-static json_t *audience_of(const json_t *state)
+static const char *id_of(const json_t *image)
 {
-    json_auto_t *part = tsr_need(json_pack("{s:n,s:n}", "visibility", STATE_MEMBERS));
-    json_object_update_existing(part, (json_t *)(uintptr_t)state);
-    return merge_state(part, NULL);
+    return json_str_or(image, "id", "");
 }
 
-/* Returns the projects that the audience @wide admits and @narrow does not, in words. */
-static char *name_surplus(const json_t *wide, const json_t *narrow)
+/* --- audiences ------------------------------------------------------------------------------ */
+
+static json_t *audience_of(const json_t *state, const json_t *projects)
 {
-    buf_auto_t text = {0};
-    const char *project;
+    json_auto_t *part = tsr_need(json_pack("{s:s,s:n}", "visibility", "private", STATE_MEMBERS));
+    json_object_update_existing(part, (json_t *)(uintptr_t)state);
+    return merge_state(part, projects);
+}
+
+/* Nobody reads a @version that is NULL. */
+static int read_audience(struct worker *w, struct site_link *site, const json_t *version,
+                         json_t **out, struct err *err)
+{
+    json_auto_t *state = NULL;
+    int rv = version != NULL ? state_read(site, version, &state, err) : 0;
+    *out = audience_of(state, site == &w->source ? w->projects : NULL);
+    return rv;
+}
+
+/* A name that becomes private shuts out even the members that only the other site has added. */
+static bool was_narrowed(const json_t *before, const json_t *now)
+{
+    return merge_widens(now, before) ||
+           (merge_is_shared(before) && image_version_openness(json_str(now, "visibility")) == 0);
+}
+
+/* Returns the audience @have without the readers that a name has lost between @before and @now. */
+static json_t *without_lost(const json_t *have, const json_t *before, const json_t *now)
+{
+    enum merge_conflict conflict;
+    json_auto_t *closed = merge_closed(before, now);
+    const struct merge merge = {.base = before, .ours = closed, .theirs = have};
+    json_auto_t *merged = was_narrowed(before, now) ? merge_states(&merge, &conflict) : NULL;
+    return merge_closed(have, merged != NULL ? merged : have);
+}
+
+/* Returns how to take the name of @version from the @project, or from all if that is NULL. */
+static json_t *advice_to_close(const json_t *version, const char *project)
+{
+    buf_auto_t words = {0};
+    (void)quote_word(&words, json_str(version, "name"));
+    if (project == NULL) {
+        return json_sprintf(". To close the name, run `tessera image set %s --private` after the "
+                            "way back, as its owner or on a host",
+                            words.data);
+    }
+    (void)buf_append_str(&words, " ");
+    (void)quote_word(&words, project);
+    return json_sprintf(". To shut a project out, run `tessera image unshare %s` after the way "
+                        "back, as the name's owner or on a host",
+                        words.data);
+}
+
+/* Names the readers of @version that the audience @wide has and @narrow lacks. */
+static void note_surplus(struct mirror *mi, const json_t *version, const json_t *wide,
+                         const json_t *narrow, const char *code, const char *why)
+{
+    buf_auto_t who = {0};
+    const char *project, *named = NULL;
     json_t *answer;
     json_object_foreach(json_obj(wide, STATE_MEMBERS), project, answer)
     {
         if (json_str(json_obj(narrow, STATE_MEMBERS), project) == NULL) {
-            (void)buf_printf(&text, "%sproject %s", text.data != NULL ? ", " : "", project);
+            (void)buf_printf(&who, "%sproject %s", named != NULL ? ", " : "", project);
+            named = project;
         }
     }
-    if (!merge_is_shared(wide)) {
-        (void)buf_append_str(&text, "other projects");
-    }
-    return tsr_need(buf_detach(&text, NULL));
+    json_auto_t *advice =
+        tsr_need(advice_to_close(version, merge_is_shared(narrow) ? named : NULL));
+    bool is_done = mi->promote && strcmp(code, "name_closed") == 0;
+    mirror_note_name(mi, id_of(version), json_str(version, "name"), code,
+                     json_sprintf("%s could read this version, %s%s",
+                                  named != NULL ? who.data : "other projects", why,
+                                  is_done ? "" : json_string_value(advice)));
 }
 
-json_t *mirror_closure(const json_t *theirs, const json_t *ours)
+/* --- one name ------------------------------------------------------------------------------- */
+
+/* What one site has done to the audience of a name. */
+struct closure {
+    json_t *now;
+    json_t *proven;   /* whom this has and `now` lacks, the site has shut out */
+    json_t *possible; /* the same, but the site only may have */
+};
+
+static void closure_free(struct closure *c)
 {
-    json_auto_t *open = audience_of(theirs), *kept = audience_of(ours);
-    return merge_widens(kept, open)
-               ? json_pack("{s:O,s:o}", "open", open, "closed", merge_closed(open, kept))
-               : NULL;
+    json_decref(c->now);
+    json_decref(c->proven);
+    json_decref(c->possible);
 }
 
-/* *out is the state of the source's image with the ids here, or NULL if that is gone. */
-static int read_theirs(struct worker *w, const char *id, json_t **out, struct err *err)
+static int check_version(struct worker *w, struct site_link *site, const json_t *version,
+                         const struct closure *c, struct err *err)
 {
-    json_auto_t *original = NULL, *state = NULL;
-    int rv = migration_read_original(w, id, &original, err);
-    if (rv != 0 || original == NULL || (rv = state_read(&w->source, original, &state, err)) != 0) {
-        return rv;
+    struct mirror *mi = mirror_of(w);
+    json_auto_t *have = NULL;
+    int rv = read_audience(w, site, version, &have, err);
+    json_auto_t *allowed = without_lost(have, c->proven, c->now);
+    json_auto_t *undisputed = without_lost(allowed, c->possible, c->now);
+    if (rv == 0 && merge_widens(allowed, have)) {
+        json_array_append_new(mi->reopened, tsr_need(json_pack("{s:s,s:O}", "id", id_of(version),
+                                                               "allowed", allowed)));
+        note_surplus(mi, version, have, allowed, "name_closed",
+                     "although a site has closed its name while they were apart. Ending the way "
+                     "back with --promote closes this version too");
     }
-    *out = merge_state(state, w->projects);
-    return 0;
-}
-
-/* @last has the `image` that the name meant at the failover, and its `closure`. */
-static int find_allowed(struct worker *w, const struct item *i, const json_t *last,
-                        struct outcome *o, struct err *err)
-{
-    json_auto_t *version = NULL;
-    int rv = read_theirs(w, i->id, &version, err);
-    if (rv != 0 ||
-        image_version_published(version) <= image_version_published(json_obj(last, "image"))) {
-        return rv;
-    }
-    const json_t *closure = json_obj(last, "closure");
-    json_auto_t *open = audience_of(version);
-    const struct merge merge = {
-        .base = json_obj(closure, "open"), .ours = json_obj(closure, "closed"), .theirs = open};
-    enum merge_conflict conflict;
-    json_auto_t *merged = merge_states(&merge, &conflict), *allowed = merge_closed(open, merged);
-    if (merge_widens(allowed, open)) {
-        char_auto_t *who = name_surplus(open, allowed);
-        o->allowed = json_incref(allowed);
-        mirror_note_name(mirror_of(w), i->id, i->name, "name_closed",
-                         json_sprintf("this site had closed its name to %s, and the source has "
-                                      "published it without knowing that. A run with --adopt "
-                                      "--promote closes this version too, but `mirror promote` "
-                                      "leaves it open",
-                                      who));
-    }
-    return 0;
-}
-
-/* Only the last version says who has a name: the one that was listed when the source promoted it,
- * or else the last published one. Makes @last describe the promoted image @i, if that comes later.
- */
-static int find_last(struct worker *w, const struct item *i, json_t *closure, json_t *last,
-                     struct err *err)
-{
-    json_auto_t *record = NULL;
-    int rv = mirror_read_their_base(w, i->id, &record, err);
-    json_t *promoted = json_obj(record, "image");
-    json_auto_t *both = tsr_need(json_pack("[O*,O*]", json_obj(last, "image"), promoted));
-    if (promoted != NULL && strcmp(json_str_or(promoted, "name", ""), i->name) == 0 &&
-        image_version_last(both) == promoted) {
-        json_object_set(last, "image", promoted);
-        json_object_set(last, "closure", closure != NULL ? closure : json_null());
+    if (rv == 0 && merge_widens(undisputed, allowed)) {
+        note_surplus(mi, version, allowed, undisputed, "widened",
+                     "but not the other site's last one. No record says whether that site has "
+                     "closed the name, so this version stays open");
     }
     return rv;
 }
 
-/* A new text that all versions of a name have in common. */
-static json_t *key_of(const struct item *i)
+/* Checks the @versions that the other @site has published. */
+static int check_versions(struct worker *w, struct site_link *site, const json_t *versions,
+                          const struct closure *c, struct err *err)
 {
-    return tsr_need(json_sprintf("%zu %s%s", strlen(i->owner), i->owner, i->name));
+    int rv = 0;
+    bool may_be_closed = was_narrowed(c->possible, c->now);
+    for (size_t n = 0; may_be_closed && n < json_array_size(versions) && rv == 0; n++) {
+        rv = check_version(w, site, json_array_get(versions, n), c, err);
+    }
+    return rv;
 }
 
-/* Returns an empty object for each name of which this site has closed some version. */
-static json_t *closed_names(const struct mirror *mi)
+static json_t *with_id(const json_t *versions, const json_t *image)
 {
-    json_t *names = tsr_need(json_object());
-    for (size_t n = 0; n < mi->m.count; n++) {
-        if (mi->outcomes[n].closure != NULL && mi->m.items[n].name[0] != '\0') {
-            json_auto_t *key = key_of(&mi->m.items[n]);
-            json_object_set_new(names, json_string_value(key), json_object());
+    for (size_t n = 0; n < json_array_size(versions); n++) {
+        if (strcmp(id_of(json_array_get(versions, n)), id_of(image)) == 0) {
+            return json_array_get(versions, n);
         }
     }
-    return names;
+    return NULL;
 }
 
-enum pass { PASS_FIND_LAST, PASS_FIND_ALLOWED };
-
-static void pass_over_versions(struct worker *w, const json_t *names, enum pass pass)
+/* Returns the @versions that were published after @base, or all if that is NULL. */
+static json_t *published_after(const json_t *versions, const json_t *base)
 {
-    struct mirror *mi = mirror_of(w);
-    for (size_t n = 0; n < mi->m.count && !atomic_load(&mi->m.stopped); n++) {
-        struct item *i = &mi->m.items[n];
-        struct outcome *o = &mi->outcomes[n];
-        bool taken = o->scope == SCOPE_PROMOTED || o->scope == SCOPE_MADE_AWAY;
-        bool arrives = o->action <= ACTION_ALIGN || o->action == ACTION_LEAVE_MERGED;
-        if (!taken || !arrives || i->why != NULL) {
-            continue;
-        }
-        json_auto_t *key = key_of(i);
-        json_t *last = json_obj(names, json_string_value(key));
-        struct err err = {0};
-        int rv = 0;
-        if (pass == PASS_FIND_LAST && last != NULL && o->scope == SCOPE_PROMOTED) {
-            rv = find_last(w, i, o->closure, last, &err);
-        } else if (pass == PASS_FIND_ALLOWED && json_obj(last, "closure") != NULL) {
-            rv = find_allowed(w, i, last, o, &err);
-        }
-        if (rv != 0) {
-            i->why = tsr_need(strdup(err.msg));
-            migration_stop_without_sites(w);
+    json_t *later = tsr_need(json_array()), *version;
+    size_t n;
+    json_array_foreach(versions, n, version)
+    {
+        if (base == NULL || (strcmp(id_of(version), id_of(base)) != 0 &&
+                             image_version_published(version) > image_version_published(base))) {
+            json_array_append(later, version);
         }
     }
+    return later;
 }
 
-void mirror_find_reopened(struct mirror *mi)
+/* Returns those of @ours that the source lacks, or whose last publication it has missed. */
+static json_t *published_only_here(const json_t *ours, const json_t *theirs)
 {
-    if (mi->way_back != WAY_BACK_FIRST_SITE) {
+    json_t *own = tsr_need(json_array()), *version;
+    size_t n;
+    json_array_foreach(ours, n, version)
+    {
+        const json_t *original = with_id(theirs, version);
+        if (original == NULL ||
+            image_version_published(version) > image_version_published(original)) {
+            json_array_append(own, version);
+        }
+    }
+    return own;
+}
+
+/* *out is the last of the source's versions as they were at the failover, or NULL. */
+static int read_base(struct worker *w, const json_t *theirs, json_t **out, struct err *err)
+{
+    json_auto_t *promoted = tsr_need(json_array());
+    int rv = 0;
+    for (size_t n = 0; n < json_array_size(theirs) && rv == 0; n++) {
+        const json_t *version = json_array_get(theirs, n);
+        json_auto_t *record = NULL;
+        rv = mirror_read_their_base(w, id_of(version), &record, err);
+        if (json_bool(record, "promoted", false) &&
+            step_same_text(json_obj(record, "image"), version, "name")) {
+            json_array_append(promoted, json_obj(record, "image"));
+        }
+    }
+    *out = json_incref(image_version_last(promoted));
+    return rv;
+}
+
+/* If the source has deleted the version that the name meant, the name may have had any readers. */
+static struct closure closure_since(const struct worker *w, const json_t *base)
+{
+    if (base == NULL || image_version_is(base, VERSION_EARLIER) ||
+        image_version_is(base, VERSION_WITHDRAWN)) {
+        json_auto_t *open = tsr_need(json_pack("{s:s}", "visibility", "public"));
+        return (struct closure){.proven = audience_of(NULL, NULL),
+                                .possible = audience_of(open, NULL)};
+    }
+    return (struct closure){.proven = audience_of(base, w->projects),
+                            .possible = audience_of(base, w->projects)};
+}
+
+/* The merge has changed a version that both sites have. What the source has taken from it, perhaps
+ * by its id or only for a while, proves nothing about this site. */
+static int read_our_closure(struct worker *w, const json_t *last, const json_t *original,
+                            struct closure *c, struct err *err)
+{
+    json_auto_t *merged = NULL;
+    int rv = read_audience(w, &w->target, last, &c->now, err);
+    if (rv != 0 || original == NULL ||
+        (rv = read_audience(w, &w->source, original, &merged, err)) != 0) {
+        return rv;
+    }
+    json_auto_t *before = c->proven;
+    c->proven = merge_closed(before, merged);
+    return 0;
+}
+
+static int check_name(struct worker *w, const json_t *ours, const json_t *theirs, struct err *err)
+{
+    json_auto_t *base = NULL, *own = published_only_here(ours, theirs);
+    int rv = read_base(w, theirs, &base, err);
+    struct closure there __attribute__((cleanup(closure_free))) = closure_since(w, base);
+    struct closure here __attribute__((cleanup(closure_free))) = closure_since(w, base);
+    if (rv != 0 ||
+        (rv = read_audience(w, &w->source, image_version_last(theirs), &there.now, err)) != 0 ||
+        (rv = check_versions(w, &w->target, own, &there, err)) != 0) {
+        return rv;
+    }
+    json_auto_t *new_here = published_after(own, base), *new_there = published_after(theirs, base);
+    const json_t *last =
+        json_array_size(new_here) > 0 ? image_version_last(new_here) : with_id(ours, base);
+    if (last == NULL || (rv = read_our_closure(w, last, with_id(theirs, last), &here, err)) != 0) {
+        return rv;
+    }
+    return check_versions(w, &w->source, new_there, &here, err);
+}
+
+/* --- all names ------------------------------------------------------------------------------ */
+
+struct listing {
+    struct worker *w;
+    json_t *numbers; /* {id: the number of its item} */
+    json_t *foreign; /* {id: true}: copies from a third cluster, which nobody can change here */
+    json_t *names; /* {owner and name: {ours: [version], theirs: [version], has_history, taken}} */
+};
+
+static struct outcome outcome_of(const struct listing *l, const json_t *image)
+{
+    int64_t n = json_int(l->numbers, id_of(image), -1);
+    return n >= 0 ? mirror_of(l->w)->outcomes[n] : (struct outcome){0};
+}
+
+/* @taken: the source has served this version in this site's place. */
+static void add_version(struct listing *l, const json_t *image, const char *owner, const char *side,
+                        bool taken)
+{
+    const char *name = json_str_or(image, "name", "");
+    bool published = image_version_published(image) != 0;
+    if (name[0] == '\0' || !metadata_has_data(image) ||
+        (!published && json_bool(image, "os_hidden", false))) {
         return;
     }
-    json_auto_t *names = closed_names(mi);
-    struct worker w = migration_worker(&mi->m);
-    pass_over_versions(&w, names, PASS_FIND_LAST);
-    pass_over_versions(&w, names, PASS_FIND_ALLOWED);
-    migration_worker_free(&w);
+    json_auto_t *key = tsr_need(json_sprintf("%zu %s%s", strlen(owner), owner, name));
+    json_t *entry = json_obj(l->names, json_string_value(key));
+    if (entry == NULL) {
+        entry = tsr_need(json_pack("{s:[],s:[]}", "ours", "theirs"));
+        json_object_set_new(l->names, json_string_value(key), entry);
+    }
+    json_t *version = tsr_need(json_pack("{s:n,s:n,s:n,s:n,s:n}", "id", "name", "visibility",
+                                         "os_hidden", VERSION_PUBLISHED));
+    json_object_update_existing(version, (json_t *)(uintptr_t)image);
+    json_array_append_new(json_arr(entry, side), version);
+    json_set_bool(entry, "has_history", published || json_bool(entry, "has_history", false));
+    json_set_bool(entry, "taken", taken || json_bool(entry, "taken", false));
 }
 
-/* A version that becomes private keeps its members, as it does when its owner closes it. */
+static void add_foreign(void *arg, const json_t *mark)
+{
+    struct listing *l = arg;
+    if (mirror_here(mirror_of(l->w), mark) == HERE_OTHER) {
+        json_set_bool(l->foreign, id_of(mark), true);
+    }
+}
+
+static int add_ours(void *arg, const json_t *image)
+{
+    struct listing *l = arg;
+    struct outcome o = outcome_of(l, image);
+    bool had = o.scope == SCOPE_NONE || o.scope == SCOPE_PROMOTED;
+    if (had && !json_bool(l->foreign, id_of(image), false)) {
+        add_version(l, image, json_str_or(image, "owner", ""), "ours",
+                    o.action == ACTION_LEAVE_OWN);
+    }
+    return 0;
+}
+
+static int add_theirs(void *arg, const json_t *image)
+{
+    struct listing *l = arg;
+    struct outcome o = outcome_of(l, image);
+    if (o.scope == SCOPE_PROMOTED || o.scope == SCOPE_MADE_AWAY) {
+        add_version(l, image, metadata_project(l->w->projects, json_str_or(image, "owner", "")),
+                    "theirs", true);
+    }
+    return 0;
+}
+
+static int check_names(struct worker *w, struct err *err)
+{
+    json_auto_t *numbers = tsr_need(json_object()), *foreign = tsr_need(json_object());
+    json_auto_t *names = tsr_need(json_object());
+    struct listing l = {.w = w, .numbers = numbers, .foreign = foreign, .names = names};
+    const char *key;
+    json_t *name;
+    int rv;
+    for (size_t n = 0; n < w->m->count; n++) {
+        json_set_int(numbers, w->m->items[n].id, (int64_t)n);
+    }
+    if ((rv = mirror_each_mark(&w->target, add_foreign, &l, err)) != 0 ||
+        (rv = site_each_image(&w->target, add_ours, &l, err)) != 0 ||
+        (rv = migration_each_original(w, add_theirs, &l, err)) != 0) {
+        return rv;
+    }
+    json_object_foreach(names, key, name)
+    {
+        if (rv == 0 && json_bool(name, "has_history", false) && json_bool(name, "taken", false)) {
+            rv = check_name(w, json_arr(name, "ours"), json_arr(name, "theirs"), err);
+        }
+    }
+    return rv;
+}
+
+int mirror_find_reopened(struct mirror *mi, struct err *err)
+{
+    if (mi->way_back != WAY_BACK_FIRST_SITE || atomic_load(&mi->m.stopped)) {
+        return 0;
+    }
+    mi->reopened = tsr_need(json_array());
+    struct worker w = migration_worker(&mi->m);
+    int rv = check_names(&w, err);
+    migration_worker_free(&w);
+    return rv;
+}
+
+/* A version that becomes private loses its members, as in a merge, because the other site may have
+ * removed any of them before. */
 static int close_version(struct site_link *here, const char *id, const json_t *allowed,
                          struct err *err)
 {
@@ -176,43 +376,18 @@ static int close_version(struct site_link *here, const char *id, const json_t *a
     if (rv != 0 || local == NULL || (rv = state_read(here, local, &state, err)) != 0) {
         return rv;
     }
-    json_auto_t *have = audience_of(state), *want = merge_closed(have, allowed);
-    if (!merge_is_shared(want)) {
-        json_object_clear(json_obj(have, STATE_MEMBERS));
-    }
+    json_auto_t *have = audience_of(state, NULL), *want = merge_closed(have, allowed);
     return state_change(here, id, have, want, err);
 }
 
 int mirror_close_reopened(struct mirror *mi, struct site_link *here, struct err *err)
 {
-    for (size_t n = 0; n < mi->m.count; n++) {
-        const char *id = mi->m.items[n].id;
-        const json_t *allowed = mi->outcomes[n].allowed;
-        int rv = allowed != NULL ? close_version(here, id, allowed, err) : 0;
+    for (size_t n = 0; n < json_array_size(mi->reopened); n++) {
+        const json_t *version = json_array_get(mi->reopened, n);
+        int rv = close_version(here, id_of(version), json_obj(version, "allowed"), err);
         if (rv != 0) {
-            return err_wrap(err, rv, "a promoted version is still open, so repeat this command");
+            return err_wrap(err, rv, "a version is still open, so repeat this command");
         }
-    }
-    return 0;
-}
-
-/* No merge base says whether this site has removed such readers, or the source has added them. */
-int mirror_note_new_readers(struct worker *w, const struct item *i, const json_t *rival,
-                            struct err *err)
-{
-    struct mirror *mi = mirror_of(w);
-    json_auto_t *theirs = json_incref(mi->outcomes[i - mi->m.items].allowed), *ours = NULL;
-    int rv = theirs == NULL ? read_theirs(w, i->id, &theirs, err) : 0;
-    if (rv != 0 || (rv = state_read(&w->target, rival, &ours, err)) != 0) {
-        return rv;
-    }
-    json_auto_t *wide = audience_of(theirs), *narrow = audience_of(ours);
-    if (merge_widens(narrow, wide)) {
-        char_auto_t *who = name_surplus(wide, narrow);
-        mirror_note_name(mi, i->id, i->name, "widened",
-                         json_sprintf("it is open to %s, unlike the version %s that this site has "
-                                      "listed. If that is wrong, close the name after the way back",
-                                      who, json_str_or(rival, "id", "")));
     }
     return 0;
 }

@@ -65,8 +65,6 @@ struct outcome {
     enum merge_conflict conflict;
     json_t *dropped;   /* the members that it loses because the source hides its own, or NULL */
     json_t *strangers; /* its members without a partner: {id: name}, or NULL */
-    json_t *closure;   /* the readers that this site has taken from it (audience.c), or NULL */
-    json_t *allowed;   /* its audience without such readers, or NULL if it has none of them */
 };
 
 struct mirror {
@@ -91,6 +89,7 @@ struct mirror {
     bool ended;            /* after --promote no copy follows the source any more */
     json_t *promoted;      /* the ids that --promote has promoted, or NULL */
     json_t *name_notes;    /* the notes of rivals.c and audience.c, or NULL */
+    json_t *reopened;      /* [{id, allowed}]: the versions that audience.c closes, or NULL */
     bool promoted_in_part; /* it has failed before the way back had ended */
     bool no_source;        /* --from names no cloud, or this cluster */
     bool declined;         /* the operator has not confirmed the run */
@@ -182,16 +181,11 @@ int mirror_end_way_back(struct site_link *here, const char *cluster, struct err 
  * versions that only this site lists beside the source's. Other runs only name them. */
 void mirror_settle_rivals(struct mirror *mi);
 
-/* audience.c: returns the `closure` of an image that the source shows as the state @theirs, and
- * that keeps the state @ours here. NULL: no reader differs in that way. */
-json_t *mirror_closure(const json_t *theirs, const json_t *ours);
-/* Sets `allowed` for the images of the way back, and names the readers that they must lose. */
-void mirror_find_reopened(struct mirror *mi);
+/* audience.c: finds and names the versions that would give a name back to readers whom a site has
+ * shut out of it. */
+int mirror_find_reopened(struct mirror *mi, struct err *err);
 /* Takes those readers away, once the images are promoted. */
 int mirror_close_reopened(struct mirror *mi, struct site_link *here, struct err *err);
-/* Names the readers that the source's version @i has, and that this site's @rival lacks. */
-int mirror_note_new_readers(struct worker *w, const struct item *i, const json_t *rival,
-                            struct err *err);
 
 /* adoption.c: comes before an adoption. The action of @o stays ACTION_ADOPT if that may go on. */
 int mirror_merge(struct worker *w, const json_t *source, const json_t *local, struct outcome *o,

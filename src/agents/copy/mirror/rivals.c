@@ -44,8 +44,7 @@ static int is_rival(struct worker *w, const json_t *other, bool *out, struct err
     return 0;
 }
 
-static int note_rival(struct worker *w, const struct item *winner, const json_t *rival,
-                      struct err *err)
+static void note_rival(struct worker *w, const struct item *winner, const json_t *rival)
 {
     const char *is = w->m->dry_run ? "would be" : "is";
     json_t *why = json_sprintf("both sites have published this name, so this version %s hidden, "
@@ -53,7 +52,6 @@ static int note_rival(struct worker *w, const struct item *winner, const json_t 
                                "`tessera image set %s --replace`",
                                is, winner->id, is, id_of(rival));
     mirror_note_name(mirror_of(w), id_of(rival), winner->name, "both_published", why);
-    return mirror_note_new_readers(w, winner, rival, err);
 }
 
 static int hide_rivals(struct worker *w, const struct item *item, const json_t *winner,
@@ -70,7 +68,7 @@ static int hide_rivals(struct worker *w, const struct item *item, const json_t *
         bool rival = false;
         rv = may_be_rival(winner, other) ? is_rival(w, other, &rival, err) : 0;
         if (rival && (rv = versions_hide(w, id_of(other), err)) == 0) {
-            rv = note_rival(w, item, other, err);
+            note_rival(w, item, other);
         }
     }
     return rv;
@@ -111,7 +109,7 @@ static int foresee(struct worker *w, const struct item *item, struct err *err)
         rv = may_be_rival(winner, other) ? is_rival(w, other, &rival, err) : 0;
         if (rival && (rv = migration_read_original(w, id_of(other), &original, err)) == 0 &&
             original == NULL) {
-            rv = note_rival(w, item, other, err);
+            note_rival(w, item, other);
         }
     }
     return rv;

@@ -1,4 +1,5 @@
-// The hashing beside an upload, against a model of its lanes and of a file that changes. `tools/check javascript` runs it.
+// The hashing beside an upload, against a model of its lanes and of a file that changes.
+// `tools/check javascript` runs it.
 import assert from 'node:assert/strict';
 import test from 'node:test';
 import { hashBeside } from '../../src/ui/beside.js';

@@ -5,10 +5,10 @@
  * connection. Each loop has its own `peer_client`, which connects when it is first needed. The code
  * above sees only struct peer_net, which the simulator implements with messages.
  *
- * A frame (docs/formats.md) has: version u8, type u8, flags u16, call u32, length u32, and then
- * `length` bytes. These are a u32 with the length of the head, the head (JSON or binary, up to 64
- * KiB, or 2 MiB for forwarded commands), and the body (up to 16 MiB: a chunk, or the manifest of a
- * 2 TiB image). Thread: the loop's. */
+ * A frame (docs/internals/protocol.md) has: version u8, type u8, flags u16, call u32, length u32,
+ * and then `length` bytes. These are a u32 with the length of the head, the head (JSON or binary,
+ * up to 64 KiB, or 2 MiB for forwarded commands), and the body (up to 16 MiB: a chunk, or the
+ * manifest of a 2 TiB image). Thread: the loop's. */
 #ifndef TESSERA_PEER_H
 #define TESSERA_PEER_H
 

@@ -1,4 +1,4 @@
-/* Bodies without their zeros, for hosts that both support this (docs/formats.md):
+/* Bodies without their zeros, for hosts that both support this (docs/internals/protocol.md):
  *
  *   runs of: zeros u32 | length u32 | `length` bytes; after the last run the body is zero
  *

@@ -1,5 +1,5 @@
 /* Heads of the chunk calls between hosts. They are little-endian and have a fixed layout
- * (docs/formats.md):
+ * (docs/internals/protocol.md):
  *
  *   CHUNK_HAVE    session 16, count u32, ids         -> head: one byte for each id (enum wire_have)
  *   CHUNK_PUT     session 16, id 32; body: data      -> head: existed u8

@@ -1,4 +1,5 @@
-/* The bodies of a SOURCES call and of its reply (docs/formats.md). The codecs are pure. */
+/* The bodies of a SOURCES call and of its reply (docs/internals/protocol.md). The codecs are pure.
+ */
 #ifndef CACHE_SWARM_SOURCES_H
 #define CACHE_SWARM_SOURCES_H
 

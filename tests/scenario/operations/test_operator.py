@@ -234,8 +234,8 @@ def ports(cluster, results):
     with socket.create_server(("127.0.0.1", host.base)):
         code, text = host.start().tessera("cluster", "init")
     host.kill()
-    results.check("where another program has the API's port, init does not wait for long and says where to look",
-                  code == 4 and "did not start again; its log" in text, f"{code} {text}")
+    results.check("where another program has the API's port, init refuses and names it",
+                  code == 3 and f"another program listens at api_listen = 127.0.0.1:{host.base}" in text, f"{code} {text}")
     port = cluster.base + 202
     cluster.stop("host3")
 

@@ -65,10 +65,12 @@ class Site:
             machine.inside("ip", "route", "replace", "10.77.1.0/24", "dev", "peers", "congctl", "cubic")
             machine.inside("tc", "qdisc", "add", "dev", "peers", *bucket, "100ms")
             netlab.run("tc", "qdisc", "add", "dev", f"p{machine.number}", *bucket, "40ms")
-        yield
-        for machine in only or self.machines:
-            machine.inside("tc", "qdisc", "del", "dev", "peers", "root")
-            netlab.run("tc", "qdisc", "del", "dev", f"p{machine.number}", "root")
+        try:
+            yield
+        finally:  # a store that has failed is measured again on the same link
+            for machine in only or self.machines:
+                machine.inside("tc", "qdisc", "del", "dev", "peers", "root")
+                netlab.run("tc", "qdisc", "del", "dev", f"p{machine.number}", "root")
 
     def upload(self, size: int, send: Callable[[], object], settle: Callable[[], None]) -> dict[str, float]:
         """Its share of the link's speed, and how often the busiest link has carried it once all copies exist."""

@@ -581,7 +581,11 @@ def flow_many(b, cluster, results):
     page.press("Delete…", back=True)
     me.sees("The data is lost on all hosts")
     page.press("Delete")
-    me.check("all that were marked are deleted", page.wait("!document.querySelector('dialog') && document.body.innerText.includes('No image matches')", 60))
+    ended, shown = "!document.querySelector('dialog') && document.body.innerText.includes('No image matches')", None
+    # A browser that gets little of the processor may need minutes, so only a count that stands still is a fault.
+    while not page.wait(ended, 30) and shown != (shown := page.js("document.querySelector('dialog')?.innerText.match(/\\d+ of \\d+/)?.[0]")):
+        pass
+    me.check("all that were marked are deleted", page.wait(ended))
     me.close()
 
 

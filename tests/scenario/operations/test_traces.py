@@ -110,7 +110,7 @@ def event_of_a_copy(site, results):
     results.check("without the original's ID", original not in json.dumps(event(token=token)))
     results.equal("and cannot search by that", event(original, token=token), {})
     site.set(original, visibility="public")
-    results.equal("one who can see it is told", event(token=token).get("copy_of"), original)
+    results.equal("a user who may see it gets its ID", event(token=token).get("copy_of"), original)
     site.delete(original)
     tessera(site, "image", "purge", original, "--yes")
     results.equal("the event outlasts the original", event().get("copy_of"), original)
@@ -195,7 +195,7 @@ def partner_at_the_mirror(site, results):
         for project in theirs.values():
             site.must("DELETE", f"{V3}/projects/{project}")
         site.share(shared, theirs["member"])  # as an older release, or a Keystone, leaves it
-        results.equal("a deleted owner and a deleted member are told", told(), {"owner", "member"})
+        results.equal("the run names a deleted owner and member", told(), {"owner", "member"})
         results.equal("by each run", told(), {"owner", "member"})
         site.must("DELETE", f"/v2/images/{shared}/members/{theirs['member']}")
         west.must("PATCH", f"{V3}/projects/{ours['owner']}", {"project": {"enabled": False}})

@@ -109,11 +109,14 @@ static int keep_audience(struct meta_view *view, const json_t *version, const js
     return rv;
 }
 
-int namesakes_may_hand_on(const struct caller *caller, const json_t *version, struct err *err)
+int namesakes_may_hand_on(struct meta_view *view, const struct caller *caller,
+                          const json_t *version, const char *project, struct err *err)
 {
-    bool is_open_to_all =
-        is(version, "visibility", "public") || is(version, "visibility", "community");
-    return is_open_to_all ? 0 : policy_image(caller, ACT_MEMBER_ADD, version, false, err);
+    bool reads_anyway =
+        is(version, "visibility", "community") ||
+        (is(version, "visibility", "public") &&
+         (!caller->public_in_domain || meta_project_in(view, project, caller->project_domain_id)));
+    return reads_anyway ? 0 : policy_image(caller, ACT_MEMBER_ADD, version, false, err);
 }
 
 static bool is_other_version(const json_t *version, const json_t *image)

@@ -461,7 +461,7 @@ static int add_member(struct meta_view *view, const struct plan *p, const json_t
     append(commands, member_guard(member));
     int rv = meta_member_get(view, id, project, &present);
     if (rv == TSR_ENOENT) {
-        rv = namesakes_may_hand_on(p->wish->caller, p->next, err);
+        rv = namesakes_may_hand_on(view, p->wish->caller, p->next, project, err);
         append(commands, json_pack("{s:s, s:s, s:s, s:i}", "op", "member.add", "id", id, "member",
                                    project, "quota", p->wish->ctx->limits->member_quota));
     }

@@ -167,6 +167,15 @@ def test_dormant_members(cluster, results):
                           (done.returncode, site.named(visibility) == [first]),
                           (3, True) if visibility == "shared" else (0, False))
 
+        site.root("tessera config set public_scope domain --yes")
+        domain = site.client.call("POST", "/identity/v3/domains", {"domain": {"name": "far"}}).json()["domain"]["id"]
+        far = site.client.call("POST", "/identity/v3/projects", {"project": {"name": "far", "domain_id": domain}})
+        for name, project, code in (("near", site.other.project, 0), ("far", far.json()["project"]["id"], 3)):
+            site.root(f"tessera image share {site.publish(name)} {project}")
+            for how in (f"upload app.qcow2 --name {name}", f"set {site.add('build')} --name {name}"):
+                results.equal(f"where public ends at the domain, `{how.split()[0]}` with a {name} member exits so",
+                              site.web.run(f"tessera image {how} --replace --public").returncode, code)
+
 
 def main():
     with tempfile.TemporaryDirectory(prefix="tessera-policies-") as folder:

@@ -78,7 +78,7 @@ def mistakes(results, ann):
                                ("link rescue --for 5000", 2, "duration"), ("link rescue --for 400d", 3, "365"), ("unlink rescue f00", 3, "no such")):
         ann.refused(f"tessera image {line}", code, reason)
     ann.refused("tessera image list --status broken", 2, "queued")
-    ann.refused('tessera image unshare rescue "$PROJECT"', 3, "It keeps them")
+    ann.refused('tessera image unshare rescue "$PROJECT"', 3, "any that remain then have access")
     url = ann("tessera image link rescue").strip()
     said = ann.refused(f"tessera image unlink {url} rescue", 2, "not a link") + ann.refused(f"tessera image show {url}", 3, "No image")
     results.check("errors do not repeat a link", url.split("/")[-2] not in said)

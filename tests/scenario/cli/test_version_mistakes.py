@@ -148,7 +148,8 @@ def public_by_mistake(site, results):
 def removal_from_a_public_name(site, results):
     share(site, site.publish("opened"))
     listed = site.publish("opened", visibility="public")
-    said = site.root.refused("tessera image unshare opened other", 3, "that project can still use it")
+    said = "".join(site.root.refused("tessera image unshare opened other", 3, "that project can still use it")
+                   for _ in ("at first", "when it is repeated"))
     site.root(f"tessera image set {listed} --shared")
     results.equal("the member has gone, and the command has not said that it stays",
                   (readable(site, [listed]), "keeps" in said), ([], False))

@@ -248,7 +248,7 @@ static int search_directory(struct search s, struct err *err)
 
 static void print_holders(const struct search *s)
 {
-    static const char *const titles[] = {"FILE!", "MADE AT", "NAME", "STATUS", "DATA"};
+    static const char *const titles[] = {"MADE AT", "NAME", "STATUS", "DATA", "FILE!"};
     if (json_array_size(s->holders) == 0) {
         (void)printf("No backup%s has image %s.\n",
                      json_array_size(s->unreadable) > 0 ? " that can be read" : "", s->id);
@@ -257,9 +257,9 @@ static void print_holders(const struct search *s)
     struct table *t = table_new(titles, array_len(titles));
     for (size_t i = 0; i < json_array_size(s->holders); i++) {
         const json_t *holder = json_array_get(s->holders, i), *image = json_obj(holder, "image");
-        const char *cells[] = {json_str(holder, "file"), json_str_or(holder, "made_at", "-"),
-                               json_str_or(image, "name", "-"), json_str_or(image, "status", "-"),
-                               json_str(image, "data")};
+        const char *cells[] = {json_str_or(holder, "made_at", "-"), json_str_or(image, "name", "-"),
+                               json_str_or(image, "status", "-"), json_str(image, "data"),
+                               json_str(holder, "file")};
         table_row(t, cells);
     }
     table_print(t);

@@ -140,6 +140,8 @@ def backups_of_an_image(site, results):
     backup()
     both = {"kept/first": ("active", "present"), delayed: ("deleted", "present")}
     results.equal("the backups of an image are named", show(backups, image), (0, both))
+    table = remedy.tessera("backup", "show", str(backups), "--image", image, env={**os.environ, "COLUMNS": "60"}).stdout
+    results.check("a narrow terminal shows their whole names", delayed in table and "FILE" in table.split(), table)
     results.equal("also those without data", show(plain, image), (0, {"only.backup": ("active", "none")}))
     results.equal("none has another ID", show(backups, lib.new_id()), (0, {}))
     results.equal("a name is refused", show(backups, "backed up")[0], 2)

@@ -2,13 +2,16 @@
 another's. test_ceph_faults.py has the crashes and outages."""
 import contextlib
 import json
+import pathlib
+import re
 import shutil
 import uuid
 
 import lib
-from lib import ceph_sync, machines, remedy
+from lib import ceph_sync, machines, manual, remedy
 from lib.ceph_story import QCOW2, run
 from lib.ceph_sync import data_of, sha512
+from lib.link_calls import V3
 
 SLOW = True
 MIB = 1 << 20
@@ -78,6 +81,65 @@ def clones(story, results, command, pool):
     for child in children:
         pool.must("rm", child)
     results.equal("and leave with the last one", (command.sync().facts, pool.names(), story.listed()), ({}, set(), {}))
+
+
+def versions(story, results, command, pool):
+    cloud, file = story.cloud, pathlib.Path(story.cluster.dir, "app.raw")
+    owner, guests = (cloud.ok(cloud.admin, "GET", f"{V3}/projects?name={name}")["projects"][0]["id"] for name in ("demo", "g"))
+
+    def named(token):
+        return [image["id"] for image in cloud.ok(token, "GET", "/v2/images?name=app")["images"]]
+
+    def publish(seed):
+        file.write_bytes(data_of(seed))
+        story.must("image", "upload", file, "--name", "app", "--owner", owner, "--replace")
+        return named(cloud.owner)[0]
+
+    def cloned(token):
+        """The data at the location that Nova gets for a user who boots from the name."""
+        image, = named(token)
+        return story.ceph.rbd("export", cloud.seen(image, token).split("/", 3)[3].replace("/snap", "@snap"), "-", user="nova").stdout
+
+    oldest = publish(20)
+    story.must("image", "share", oldest, guests)
+    story.must("image", "accept", oldest, "--project", guests)
+    command.sync()
+    server, earlier, good, bad = pool.clone(oldest), publish(21), publish(22), publish(23)
+    results.equal("a new version does not get the location of the old one", cloud.seen(bad, cloud.guest), f"rbd://{story.ceph.pool}/none/snap")
+    command.sync()
+    results.check("after the sync, a member's server is a clone of it", cloned(cloud.guest) == data_of(23))
+    results.check("hidden versions keep their locations", all(story.offered(image) for image in (oldest, earlier, good)))
+    story.must("image", "rollback", bad)
+    results.check("a rollback needs no sync", cloned(cloud.guest) == data_of(22))
+    story.must("image", "delete", "--hidden", "--owner", owner, "--name", "app", "--keep", "1", "--yes")
+    command.sync()
+    results.equal("--keep leaves the copies of the others", story.listed(), {oldest: "removing", earlier: "ready", good: "ready", bad: "ready"})
+    results.check("and a server of the deleted version keeps its data", pool.must("export", server, "-") == data_of(20))
+    story.must("image", "unshare", "app", guests)
+    results.equal("a former member gets the location of no version",
+                  {cloud.call(cloud.guest, "GET", f"/v2/images/{image}{route}", headers=cloud.nova).status
+                   for image in (earlier, good, bad) for route in ("", "/locations")}, {404})
+    results.check("but the owner does", cloned(cloud.owner) == data_of(22))
+    pool.must("rm", server)
+    command.delete(earlier, good, bad)
+
+
+def recall(story, results, command, pool):
+    """The row about Ceph in docs/recall.md. The removal of a copy takes its snapshot from clones of format 2."""
+    image = command.upload(data_of(24))
+    command.sync()
+    server, volume = pool.clone(image), pool.clone(image)
+    pool.must("trash", "move", volume)
+    story.must("image", "deactivate", image)
+    results.equal("users get no location of a deactivated image", story.cloud.ok(story.cloud.service, "GET", f"/v2/images/{image}/locations"), [])
+    command.delete(image)
+    command.sync()
+    typed, = re.findall(r"`rbd ([^`]+)`", "\n".join(manual.sections("recall.md")["Where the bytes can remain"]))
+    shown = story.ceph.rbd(*typed.replace("POOL/ID", f"images/{image}").split(), user="admin")
+    results.equal("the page's command names all clones of an erased image", set(re.findall(r"vms/\S+", shown.stdout)), {server, volume})
+    pool.must("rm", server)
+    pool.must("trash", "purge", "vms")
+    results.equal("without which it leaves the pool", (command.sync().facts, pool.names()), ({}, set()))
 
 
 def foreign(story, results, command, pool):
@@ -201,4 +263,4 @@ def cut_short(_story, results, command, pool):
 
 
 if __name__ == "__main__":
-    raise SystemExit(run("ceph", checks, wrong_fsid, clones, foreign, snapshots, meddling, cut_short))
+    raise SystemExit(run("ceph", checks, wrong_fsid, clones, versions, recall, foreign, snapshots, meddling, cut_short))

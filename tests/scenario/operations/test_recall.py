@@ -162,6 +162,7 @@ def recall(east, west, mirror, cache, tokens, results):
     search = [deactivate, *operator.take("tessera image show", *["tessera image list"] * 4)]
     at_east = close_and_find(operator, east, search, bad, set())
     results.equal("step 2 finds copies, uploads and snapshots, also deleted ones", at_east, {bad} | others | deleted)
+    operator.take("tessera image servers")  # it needs a Nova (test_in_use.py), and an image that is not erased yet
 
     operator.type(west, operator.take("tessera mirror --from"))
     at_west = close_and_find(operator, west, search, bad, set())

@@ -42,6 +42,9 @@ def open_cases():
         yield Case("shared", east, west)
     yield Case("shared", ("publish", "add"), ("public",))
     yield Case("shared", ("public",), ("publish", "add"))
+    for east, west in itertools.product((("recall",), ("publish", "recall")),
+                                        (("publish",), ("rollback",), ("publish", "rollback"))):
+        yield Case("shared", east, west)
 
 
 class Library(Site):
@@ -71,6 +74,9 @@ class Library(Site):
             self.publish(name, listed["visibility"])
         elif step == "rollback":
             self.cluster.tessera("host1", "image", "rollback", listed["id"])
+        elif step == "recall":
+            self.set(listed["id"], visibility="private")
+            self.cluster.tessera("host1", "image", "rollback", listed["id"], "--shared")
         elif step == "add":
             self.share(listed["id"], self.projects["added"])
         elif step == "public":
@@ -144,7 +150,9 @@ def open_names(east, west, forth, back, results):
         return {(case.name, version["id"], project) for site in sites for case in cases
                 for version in site.versions(case.name) for project in site.readers(version)}
 
-    before = readers(east, west)
+    recalled = {version["id"] for case in cases for version in east.versions(case.name)
+                if version["visibility"] == "private"}
+    before = {reader for reader in readers(east, west) if reader[1] not in recalled}
     for words in (["--dry-run"], [], ["--promote"]):
         code, result, said = back.run("--adopt", "--yes", *words)
         results.check(f"{words} succeeds if nobody has closed a name", code == 0, said)

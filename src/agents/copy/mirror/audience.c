@@ -161,15 +161,15 @@ static json_t *with_id(const json_t *versions, const json_t *image)
     return NULL;
 }
 
-/* Returns the @versions that were published after @base, or all if that is NULL. */
+/* Returns the @versions that were published after @base, or all if that is NULL. A rollback to
+ * @base has published it again. */
 static json_t *published_after(const json_t *versions, const json_t *base)
 {
     json_t *later = tsr_need(json_array()), *version;
     size_t n;
     json_array_foreach(versions, n, version)
     {
-        if (base == NULL || (strcmp(id_of(version), id_of(base)) != 0 &&
-                             image_version_published(version) > image_version_published(base))) {
+        if (base == NULL || image_version_published(version) > image_version_published(base)) {
             json_array_append(later, version);
         }
     }
@@ -239,6 +239,23 @@ static int read_our_closure(struct worker *w, const json_t *last, const json_t *
     return 0;
 }
 
+static bool is_private(const json_t *version)
+{
+    return version != NULL && image_version_openness(json_str(version, "visibility")) == 0;
+}
+
+/* Returns the version that shows which readers this site has left to the name, or NULL. People make
+ * a bad build private, so after its rollback the restored version shows that. If the source has
+ * rolled back too, the merge may have given that version the source's time. */
+static const json_t *our_last(const json_t *ours, const json_t *theirs, const json_t *base)
+{
+    json_auto_t *later = published_after(ours, base), *own = published_only_here(later, theirs);
+    const json_t *last = json_array_size(own) > 0 ? image_version_last(own) : with_id(ours, base);
+    bool is_bad_build = image_version_is(last, VERSION_WITHDRAWN) && is_private(last) &&
+                        !is_private(with_id(theirs, last));
+    return is_bad_build && json_array_size(later) > 0 ? image_version_last(later) : last;
+}
+
 static int check_name(struct worker *w, const json_t *ours, const json_t *theirs, struct err *err)
 {
     json_auto_t *base = NULL, *own = published_only_here(ours, theirs);
@@ -250,9 +267,8 @@ static int check_name(struct worker *w, const json_t *ours, const json_t *theirs
         (rv = check_versions(w, &w->target, own, &there, err)) != 0) {
         return rv;
     }
-    json_auto_t *new_here = published_after(own, base), *new_there = published_after(theirs, base);
-    const json_t *last =
-        json_array_size(new_here) > 0 ? image_version_last(new_here) : with_id(ours, base);
+    json_auto_t *new_there = published_after(theirs, base);
+    const json_t *last = our_last(ours, theirs, base);
     if (last == NULL || (rv = read_our_closure(w, last, with_id(theirs, last), &here, err)) != 0) {
         return rv;
     }
@@ -290,8 +306,8 @@ static void add_version(struct listing *l, const json_t *image, const char *owne
         entry = tsr_need(json_pack("{s:[],s:[]}", "ours", "theirs"));
         json_object_set_new(l->names, json_string_value(key), entry);
     }
-    json_t *version = tsr_need(json_pack("{s:n,s:n,s:n,s:n,s:n}", "id", "name", "visibility",
-                                         "os_hidden", VERSION_PUBLISHED));
+    json_t *version = tsr_need(json_pack("{s:n,s:n,s:n,s:n,s:n,s:n}", "id", "name", "visibility",
+                                         "os_hidden", VERSION_PUBLISHED, VERSION_STATE));
     json_object_update_existing(version, (json_t *)(uintptr_t)image);
     json_array_append_new(json_arr(entry, side), version);
     json_set_bool(entry, "has_history", published || json_bool(entry, "has_history", false));

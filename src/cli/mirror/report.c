@@ -84,9 +84,9 @@ static void print_plan(const json_t *plan)
 /* Whether it says who can read an image, or what a name finds. Even a quiet run prints these. */
 static bool is_about_access(const json_t *remark)
 {
-    static const char *const codes[] = {"widened",    "conflict",       "members_dropped",
-                                        "name_left",  "both_published", "name_closed",
-                                        "two_matches"};
+    static const char *const codes[] = {"widened",     "conflict",       "members_dropped",
+                                        "name_left",   "both_published", "name_closed",
+                                        "two_matches", "name_in_doubt"};
     for (size_t n = 0; n < array_len(codes); n++) {
         if (strcmp(json_str(remark, "code"), codes[n]) == 0) {
             return true;

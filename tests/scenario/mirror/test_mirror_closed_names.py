@@ -22,6 +22,11 @@ class Case(NamedTuple):
     def name(self):
         return "_".join([self.visibility, "east", *self.east, "west", *self.west])
 
+    @property
+    def loses_one_member(self):
+        """A mirrored version that west has made private does not show which members east has left to the name."""
+        return "unshare" in self.east + self.west and "retire" not in self.west
+
 
 def closing_cases():
     for visibility, close in (("shared", "unshare"), ("shared", "private"), ("public", "private")):
@@ -34,12 +39,16 @@ def closing_cases():
                     yield Case(visibility, east, (*west, "clean"))
     for east, west in itertools.permutations((("private",), ("publish", "add"))):
         yield Case("shared", east, west, members=(None, None))
+    yield Case("shared", ("unshare",), ("publish", "retire"))
 
 
 def open_cases():
     steps = ((), ("publish",), ("add", "publish"), ("publish", "add"), ("rollback",))
-    for east, west in itertools.product(steps, (*steps, ("publish", "add", "clean"))):
-        yield Case("shared", east, west)
+    for east, west in itertools.product(steps, (*steps, ("publish", "clean"))):
+        if "add" not in east or "clean" not in west:
+            yield Case("shared", east, west)
+    yield Case("shared", (), ("clean",))
+    yield Case("shared", (), ("publish", "retire"))
     yield Case("shared", ("publish", "add"), ("public",))
     yield Case("shared", ("public",), ("publish", "add"))
     for east, west in itertools.product((("recall",), ("publish", "recall")),
@@ -77,6 +86,8 @@ class Library(Site):
         elif step == "recall":
             self.set(listed["id"], visibility="private")
             self.cluster.tessera("host1", "image", "rollback", listed["id"], "--shared")
+        elif step == "retire":
+            self.set(mirrored[-1], visibility="private")
         elif step == "add":
             self.share(listed["id"], self.projects["added"])
         elif step == "public":
@@ -110,10 +121,15 @@ def fail_over(east, west, forth, cases):
                 site.take(step, case.name, mirrored[case])
 
 
+def names(result, kind, *codes):
+    return {remark["name"] for remark in result[kind] if remark["code"] in codes}
+
+
 def closed_names(east, west, forth, back, results):
     cases = list(closing_cases())
     fail_over(east, west, forth, cases)
-    results.equal("a run that leaves names open fails", back.run("--adopt", "--yes")[0], 1)
+    code, first, _ = back.run("--adopt", "--yes")
+    results.equal("a run that leaves names open fails", code, 1)
     code, result, said = back.run("--adopt", "--promote", "--yes")
     results.check("the failback ends", code == 0 and result["promoted"], said if code else "")
 
@@ -122,13 +138,15 @@ def closed_names(east, west, forth, back, results):
         return any(site.readers(version) & shut_out for version in site.versions(case.name))
 
     left_open = [case for case in cases if is_open(east, case)]
-    results.equal("it closes each name of which west still has a mirrored version",
-                  [case.name for case in left_open if "clean" not in case.west], [])
+    results.equal("it closes each name whose mirrored version still shows the readers",
+                  [case.name for case in left_open if not {"clean", "retire"} & set(case.west)], [])
+    results.equal("the run before it has failed for the others",
+                  {case.name for case in left_open} - names(first, "problems", "name_in_doubt"), set())
     for case in left_open:
         who = east.projects["removed"] if case.visibility == "shared" else "other projects"
         why = next((note["why"] for note in result["notes"] if note["name"] == case.name and who in note["why"]), "")
         results.check(f"{case.name}: it names the project", why)
-        if why and "unshare" in case.east + case.west:
+        if why and case.loses_one_member:
             remedy.follow(east.cluster, results, "To shut a project out", why, "host1")
         elif why:
             remedy.follow(east.cluster, results, "To close the name, run", why, "host1")
@@ -138,7 +156,7 @@ def closed_names(east, west, forth, back, results):
     for where, site in (("east", east), ("west", west)):
         results.equal(f"no name is open at {where}", [case.name for case in cases if is_open(site, case)], [])
         results.equal(f"the other member keeps the name at {where}",
-                      [case.name for case in cases if "unshare" in case.east + case.west
+                      [case.name for case in cases if case.loses_one_member
                        and "stays" not in site.readers(site.versions(case.name)[0])], [])
 
 
@@ -150,22 +168,35 @@ def open_names(east, west, forth, back, results):
         return {(case.name, version["id"], project) for site in sites for case in cases
                 for version in site.versions(case.name) for project in site.readers(version)}
 
-    recalled = {version["id"] for case in cases for version in east.versions(case.name)
+    recalled = {version["id"] for site in (east, west) for case in cases for version in site.versions(case.name)
                 if version["visibility"] == "private"}
     before = {reader for reader in readers(east, west) if reader[1] not in recalled}
     for words in (["--dry-run"], [], ["--promote"]):
         code, result, said = back.run("--adopt", "--yes", *words)
         results.check(f"{words} succeeds if nobody has closed a name", code == 0, said)
-        results.equal("and doubts only a name whose mirrored versions are gone",
-                      [note for note in result["notes"]
-                       if note["code"] in ("name_closed", "widened") and "clean" not in note["name"]], [])
+        results.equal("and remarks only on a name whose mirrored version west has made private",
+                      {name for name in names(result, "notes", "name_closed", "name_in_doubt", "widened")
+                       if "retire" not in name}, set())
     code, _, said = forth.run("--adopt", "--yes")
     results.check("west follows again", code == 0, said)
     results.equal("no version has lost a reader", before - readers(east), set())
 
 
+def doubtful_names(east, west, forth, back, results):
+    """After west's clean-up, a member that one site has added looks like one that the other has removed."""
+    cases = [Case("shared", (), ("publish", "add", "clean")), Case("shared", ("add",), ("publish", "clean"))]
+    fail_over(east, west, forth, [*cases, Case("shared", (), ())])
+    for words, wanted, kind in ((["--dry-run"], 1, "problems"), ([], 1, "problems"), (["--promote"], 0, "notes")):
+        code, result, _ = back.run("--adopt", "--yes", *words)
+        results.equal(f"{words} fails unless it ends the failback", code, wanted)
+        results.equal("and reports both names", names(result, kind, "name_in_doubt"), {case.name for case in cases})
+    for case in cases:
+        results.check(f"{case.name}: the new member stays",
+                      any("added" in east.readers(version) for version in east.versions(case.name)))
+
+
 def body(_, results):
-    for story in (open_names, closed_names):
+    for story in (open_names, doubtful_names, closed_names):
         results.note(story.__name__)
         with lib.Cluster(hosts=1) as first, lib.Cluster(hosts=1) as second, \
                 Library(first) as east, Library(second) as west:

@@ -316,13 +316,13 @@ def closed_before_the_failover(results):
             code, result, said = back.run("--adopt", "--yes", *words)
             wanted, kind = (0, "notes") if "--promote" in words else (1, "problems")
             notes = {word: {note["id"]: note["why"] for note in result[where] if note["code"] == word}
-                     for word, where in (("name_closed", kind), ("widened", "notes"))}
+                     for word, where in (("name_closed", kind), ("name_in_doubt", kind), ("widened", "notes"))}
             results.equal(f"{words} names the versions that would open a name again, and fails unless it closes them",
                           (code, set(notes["name_closed"])), (wanted, closed))
             results.check("with the project that was removed", ids[east]["removed"] in notes["name_closed"].get(new["unshared"][1], ""), said)
-            results.equal("where west has deleted or closed the evidence, it names the project too",
-                          {image: ids[east]["removed"] in why for image, why in notes["widened"].items()},
-                          dict.fromkeys(new["cleaned"] + ([] if "--dry-run" in words else new["pulled"]), True))
+            for word, images in (("name_in_doubt", new["cleaned"]), ("widened", [] if "--dry-run" in words else new["pulled"])):
+                results.equal(f"where west has deleted or closed the evidence, {word} names the project too",
+                              {image: ids[east]["removed"] in why for image, why in notes[word].items()}, dict.fromkeys(images, True))
         results.equal("a rollback at east outlasts west's publication", east.image(old["bad"]).get("os_glance_version_state"), "withdrawn")
         given = east.image(old["given"])
         results.equal("a merged version takes its history to the name's new owner",

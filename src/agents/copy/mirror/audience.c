@@ -4,7 +4,7 @@
  * So the way back compares each site's last version with the one that the name meant at the
  * failover. The readers that a site has taken from the name also lose the other site's versions.
  * Where no record says whether one site has removed a reader or the other has added it, the run
- * only names it.
+ * names it, and leaves the decision to the operator.
  *
  * A copy obeys its source, and so nothing is closed before the promotion. That also leaves each run
  * the same evidence. The source then takes the closing for a change of this site, and follows it.
@@ -107,6 +107,7 @@ struct closure {
     json_t *now;
     json_t *proven;   /* whom this has and `now` lacks, the site has shut out */
     json_t *possible; /* the same, but the site only may have */
+    bool in_doubt;    /* that possibility is reason enough to stop the way back */
 };
 
 static void closure_free(struct closure *c)
@@ -128,13 +129,13 @@ static int check_version(struct worker *w, struct site_link *site, const json_t 
         json_array_append_new(mi->reopened, tsr_need(json_pack("{s:s,s:O}", "id", id_of(version),
                                                                "allowed", allowed)));
         note_surplus(mi, version, have, allowed, "name_closed",
-                     "although a site has closed its name while they were apart. Ending the way "
-                     "back with --promote closes this version too");
+                     "although a site has closed its name while they were apart. A run with "
+                     "--adopt --promote closes this version too, but `mirror promote` does not");
     }
     if (rv == 0 && merge_widens(undisputed, allowed)) {
-        note_surplus(mi, version, allowed, undisputed, "widened",
+        note_surplus(mi, version, allowed, undisputed, c->in_doubt ? "name_in_doubt" : "widened",
                      "but not the other site's last one. No record says whether that site has "
-                     "closed the name, so this version stays open");
+                     "closed the name, so --promote ends the way back with this version open");
     }
     return rv;
 }
@@ -211,16 +212,18 @@ static int read_base(struct worker *w, const json_t *theirs, json_t **out, struc
 }
 
 /* If the source has deleted the version that the name meant, the name may have had any readers. */
-static struct closure closure_since(const struct worker *w, const json_t *base)
+static struct closure closure_since(const struct worker *w, const json_t *base, bool conflict)
 {
     if (base == NULL || image_version_is(base, VERSION_EARLIER) ||
         image_version_is(base, VERSION_WITHDRAWN)) {
         json_auto_t *open = tsr_need(json_pack("{s:s}", "visibility", "public"));
         return (struct closure){.proven = audience_of(NULL, NULL),
-                                .possible = audience_of(open, NULL)};
+                                .possible = audience_of(open, NULL),
+                                .in_doubt = true};
     }
     return (struct closure){.proven = audience_of(base, w->projects),
-                            .possible = audience_of(base, w->projects)};
+                            .possible = audience_of(base, w->projects),
+                            .in_doubt = conflict};
 }
 
 /* The merge has changed a version that both sites have. What the source has taken from it, perhaps
@@ -256,12 +259,14 @@ static const json_t *our_last(const json_t *ours, const json_t *theirs, const js
     return is_bad_build && json_array_size(later) > 0 ? image_version_last(later) : last;
 }
 
-static int check_name(struct worker *w, const json_t *ours, const json_t *theirs, struct err *err)
+static int check_name(struct worker *w, const json_t *name, struct err *err)
 {
+    const json_t *ours = json_arr(name, "ours"), *theirs = json_arr(name, "theirs");
+    bool conflict = json_bool(name, "conflict", false);
     json_auto_t *base = NULL, *own = published_only_here(ours, theirs);
     int rv = read_base(w, theirs, &base, err);
-    struct closure there __attribute__((cleanup(closure_free))) = closure_since(w, base);
-    struct closure here __attribute__((cleanup(closure_free))) = closure_since(w, base);
+    struct closure there __attribute__((cleanup(closure_free))) = closure_since(w, base, false);
+    struct closure here __attribute__((cleanup(closure_free))) = closure_since(w, base, conflict);
     if (rv != 0 ||
         (rv = read_audience(w, &w->source, image_version_last(theirs), &there.now, err)) != 0 ||
         (rv = check_versions(w, &w->target, own, &there, err)) != 0) {
@@ -281,7 +286,7 @@ struct listing {
     struct worker *w;
     json_t *numbers; /* {id: the number of its item} */
     json_t *foreign; /* {id: true}: copies from a third cluster, which nobody can change here */
-    json_t *names; /* {owner and name: {ours: [version], theirs: [version], has_history, taken}} */
+    json_t *names;   /* {owner and name: {ours: [], theirs: [], has_history, conflict}} */
 };
 
 static struct outcome outcome_of(const struct listing *l, const json_t *image)
@@ -290,9 +295,7 @@ static struct outcome outcome_of(const struct listing *l, const json_t *image)
     return n >= 0 ? mirror_of(l->w)->outcomes[n] : (struct outcome){0};
 }
 
-/* @taken: the source has served this version in this site's place. */
-static void add_version(struct listing *l, const json_t *image, const char *owner, const char *side,
-                        bool taken)
+static void add_version(struct listing *l, const json_t *image, const char *owner, const char *side)
 {
     const char *name = json_str_or(image, "name", "");
     bool published = image_version_published(image) != 0;
@@ -311,7 +314,10 @@ static void add_version(struct listing *l, const json_t *image, const char *owne
     json_object_update_existing(version, (json_t *)(uintptr_t)image);
     json_array_append_new(json_arr(entry, side), version);
     json_set_bool(entry, "has_history", published || json_bool(entry, "has_history", false));
-    json_set_bool(entry, "taken", taken || json_bool(entry, "taken", false));
+    /* Both sites have changed its readers, and the merged version no longer shows who did what. */
+    if (outcome_of(l, image).conflict == MERGE_ACCESS) {
+        json_set_bool(entry, "conflict", true);
+    }
 }
 
 static void add_foreign(void *arg, const json_t *mark)
@@ -328,8 +334,7 @@ static int add_ours(void *arg, const json_t *image)
     struct outcome o = outcome_of(l, image);
     bool had = o.scope == SCOPE_NONE || o.scope == SCOPE_PROMOTED;
     if (had && !json_bool(l->foreign, id_of(image), false)) {
-        add_version(l, image, json_str_or(image, "owner", ""), "ours",
-                    o.action == ACTION_LEAVE_OWN);
+        add_version(l, image, json_str_or(image, "owner", ""), "ours");
     }
     return 0;
 }
@@ -340,7 +345,7 @@ static int add_theirs(void *arg, const json_t *image)
     struct outcome o = outcome_of(l, image);
     if (o.scope == SCOPE_PROMOTED || o.scope == SCOPE_MADE_AWAY) {
         add_version(l, image, metadata_project(l->w->projects, json_str_or(image, "owner", "")),
-                    "theirs", true);
+                    "theirs");
     }
     return 0;
 }
@@ -363,8 +368,9 @@ static int check_names(struct worker *w, struct err *err)
     }
     json_object_foreach(names, key, name)
     {
-        if (rv == 0 && json_bool(name, "has_history", false) && json_bool(name, "taken", false)) {
-            rv = check_name(w, json_arr(name, "ours"), json_arr(name, "theirs"), err);
+        if (rv == 0 && json_bool(name, "has_history", false) &&
+            json_array_size(json_arr(name, "theirs")) > 0) {
+            rv = check_name(w, name, err);
         }
     }
     return rv;

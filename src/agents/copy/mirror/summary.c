@@ -275,11 +275,13 @@ json_t *mirror_summary(const struct mirror *mi, json_t **facts_out)
     for (size_t n = 0; n < mi->m.count; n++) {
         add_item(mi, n, facts, result);
     }
-    /* `mirror promote` can end the way back too, but it would leave such a name open. */
+    /* A name that is still open stops each run but the one that ends the way back. */
     for (size_t n = 0; n < json_array_size(mi->name_notes); n++) {
         json_t *note = json_array_get(mi->name_notes, n);
-        bool stays_open = !mi->promote && strcmp(json_str(note, "code"), "name_closed") == 0;
-        (void)json_array_append(json_arr(result, stays_open ? "problems" : "notes"), note);
+        const char *code = json_str(note, "code");
+        bool is_open = strcmp(code, "name_closed") == 0 || strcmp(code, "name_in_doubt") == 0;
+        (void)json_array_append(json_arr(result, is_open && !mi->promote ? "problems" : "notes"),
+                                note);
     }
     (void)json_object_update(result, facts);
     (void)json_object_set(result, "pair_notes", mi->m.pair_notes);

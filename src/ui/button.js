@@ -80,5 +80,13 @@ function ignoreHeldEnter(event) {
   }
 }
 
+/** A file field would ignore the file that it has already, although that may deserve a second try. */
+function emptyFileField({ target }) {
+  if (target.type === 'file') {
+    target.value = '';
+  }
+}
+
 addEventListener('click', ignoreSecondClick, { capture: true });
+addEventListener('click', emptyFileField);
 addEventListener('keydown', ignoreHeldEnter, { capture: true });

@@ -28,7 +28,9 @@ export function open(view, { wide = false, fixed = false, closed = () => {}, for
   };
   form.signal = work.signal;
   element.className = wide ? 'wide' : '';
-  element.addEventListener('cancel', (event) => (fixed ? event.preventDefault() : work.abort()));
+  // A file field has an event of the same name, which bubbles up when its chooser is closed without a new file.
+  const escape = (event) => event.target === element && (fixed ? event.preventDefault() : work.abort());
+  element.addEventListener('cancel', escape);
   if (!fixed) {
     withPage.add(close);
   }

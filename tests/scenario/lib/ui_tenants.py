@@ -127,6 +127,12 @@ class User(Person):
         self.click(label, "dialog:last-of-type footer")
         self.need("!document.querySelector('dialog')")
 
+    def fail_reads(self, path):
+        """The page gets 503 for each GET whose address ends with @path, and with None for none any more."""
+        self.page.js(f"""window.usualFetch ??= fetch, window.fetch = (url, init) =>
+          {json.dumps(bool(path))} && init?.method === 'GET' && url.endsWith({json.dumps(path)})
+            ? Promise.resolve(new Response('{{"message": "Not now."}}', {{status: 503}})) : usualFetch(url, init)""")
+
     def own_menu(self, label):
         self.page.js("document.querySelector('.who').open = true")
         self.click(label, ".who .pop")

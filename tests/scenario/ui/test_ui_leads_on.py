@@ -66,6 +66,43 @@ def starting_over_keeps_the_choices(me, _):
     me.results.equal("and so is the firmware", image.get("hw_firmware_type"), "uefi")
 
 
+def opens_chooser(me, field, cancel=False):
+    """Clicks on a file field. With @cancel the user closes the browser's window without a choice."""
+    me.page.call("Page.setInterceptFileChooserDialog", enabled=True, cancel=cancel)
+    me.page.call("Runtime.evaluate", expression=f"document.querySelector('{field}').click()", userGesture=True)
+
+
+def canceled_chooser(me, _):
+    choose_files(me.page, file_with(me, "app.raw", DISK))
+    me.page.js("document.addEventListener('cancel', () => (window.canceled = true))")
+    opens_chooser(me, "dialog input[type=file]", cancel=True)
+    me.need("window.canceled")
+    me.answer("Upload")
+    has_images(me, "the dialog still uploads its file", "app", [md5(DISK)])
+
+
+def same_file_again(me, _):
+    """The user follows the advice of a refusal, first in the dialog and then on a card."""
+    choose_files(me.page, file_with(me, "app.raw", b"<html>Please log in</html>"))
+    tells(me, "dialog", "a VM cannot start from it")
+    path = file_with(me, "app.raw", DISK)
+    opens_chooser(me, "dialog input[type=file]")
+    me.page.choose_file("dialog input[type=file]", path)
+    tells(me, "dialog .drop", "8.0 KiB")
+    me.page.js(HOLD_PIECES)
+    me.answer("Upload")
+    me.need("window.held")
+    me.reload(asks=True)
+    tells(me, ".up", "was interrupted")
+    me.fail_reads("/pieces")
+    me.page.choose_file(".up input[type=file]", path)
+    tells(me, ".up", "Not now")
+    me.fail_reads(None)
+    opens_chooser(me, ".up input[type=file]")
+    me.page.choose_file(".up input[type=file]", path)
+    has_images(me, "the second choice of the file counts", "app", [md5(DISK)])
+
+
 def starting_over_forgets_a_wrong_format(me, _):
     path = file_with(me, "web.raw", DISK)
     choose_files(me.page, path)
@@ -288,7 +325,8 @@ def plain_http(me, _):
 STORIES = (starting_over_keeps_the_choices, starting_over_forgets_a_wrong_format, starting_over_stays_private,
            starting_over_still_replaces, refused_before_any_data, retried_replacement, mistyped_further_disk,
            deleted_during_its_upload, canceled_import, packed_data_at_a_plain_url, namesake_without_data,
-           further_disk_under_a_listed_name, disks_of_the_former_build, next_version_with_nothing_listed, plain_http)
+           further_disk_under_a_listed_name, disks_of_the_former_build, next_version_with_nothing_listed, plain_http,
+           canceled_chooser, same_file_again)
 
 
 def run(vendor, chosen, cluster, results):

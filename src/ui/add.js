@@ -254,7 +254,8 @@ async function examine(form, file) {
 
 /** Another file starts the form anew, except for the visibility and the choices of an upload that starts over. */
 async function take(form, files) {
-  Object.assign(form, blank(), { file: null, files, lookup: null, earlier: null, visibility: form.visibility });
+  const { visibility } = form.earlier && !form.restarts ? blank() : form; // that of an unfinished upload is its own
+  Object.assign(form, blank(), { file: null, files, lookup: null, earlier: null, visibility });
   update();
   const taken = await Promise.resolve(files)
     .then((all) => examine(form, fileOf(all)))

@@ -103,6 +103,20 @@ def same_file_again(me, _):
     has_images(me, "the second choice of the file counts", "app", [md5(DISK)])
 
 
+def file_after_an_unfinished_one(me, _):
+    path, visibility = file_with(me, "web.qcow2", overlay(me.cluster.dir)), "dialog [name=visibility]"
+    choose_files(me.page, path)
+    me.page.choose("Visibility", "Community: all, if they ask")
+    me.answer("Upload")
+    tells(me, ".up", "backing")
+    choose_files(me.page, path)
+    me.need(f"document.querySelector('{visibility}').value === 'community'")
+    me.page.choose_file("dialog input[type=file]", file_with(me, "secret.raw", DISK))
+    tells(me, "dialog .drop", "secret.raw")
+    chosen = me.page.js(f"document.querySelector('{visibility}').value")
+    me.results.equal("it does not get that upload's visibility", chosen, "private")
+
+
 def starting_over_forgets_a_wrong_format(me, _):
     path = file_with(me, "web.raw", DISK)
     choose_files(me.page, path)
@@ -326,7 +340,7 @@ STORIES = (starting_over_keeps_the_choices, starting_over_forgets_a_wrong_format
            starting_over_still_replaces, refused_before_any_data, retried_replacement, mistyped_further_disk,
            deleted_during_its_upload, canceled_import, packed_data_at_a_plain_url, namesake_without_data,
            further_disk_under_a_listed_name, disks_of_the_former_build, next_version_with_nothing_listed, plain_http,
-           canceled_chooser, same_file_again)
+           canceled_chooser, same_file_again, file_after_an_unfinished_one)
 
 
 def run(vendor, chosen, cluster, results):

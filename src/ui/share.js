@@ -36,7 +36,8 @@ const isOpenToAll = (image) => openness(image.visibility) > openness('shared');
 
 /**
  * What the dialog shows. `behind` has {project, version} for each member of another version, and `open` those that
- * everybody can use. `left` are the hidden versions that a rename has left behind since the dialog was opened.
+ * everybody can use. The members of `unread` are unknown. `left` are the hidden versions that a rename has left behind
+ * since the dialog was opened.
  */
 async function readSharing(opened) {
   const image = await readCurrent(opened);
@@ -48,7 +49,9 @@ async function readSharing(opened) {
   ]);
   const shares = await readMembersOfVersions(others);
   const behind = shares.flatMap(({ version, projects }) => (projects ?? []).map((project) => ({ project, version })));
-  const shown = { image, members, former: about?.former_members ?? [], behind, open: others.filter(isOpenToAll) };
+  const unread = shares.filter(({ projects }) => !projects).map(({ version }) => version);
+  const former = about?.former_members ?? [];
+  const shown = { image, members, former, behind, unread, open: others.filter(isOpenToAll) };
   const kept = `These hidden versions have kept the name “${opened.name}”. This dialog changes nothing for them.`;
   return { ...shown, remarks: [remarkOnOpen(shown), remarkOn(left, kept, 'Versions of the former name')] };
 }
@@ -111,7 +114,7 @@ function beforeStopping({ image, behind }, project) {
 
 /** A row for each project that is a member of the image, or only of other versions of it. */
 function memberRows(shown, stop) {
-  const { image, members, behind } = shown;
+  const { image, members, behind, unread } = shown;
   const row = (id) => {
     const status = members.find((m) => m.member_id === id)?.status;
     const doubt = status === 'pending' && isUnknownId(id) ? '; this ID could not be checked' : '';
@@ -126,7 +129,9 @@ function memberRows(shown, stop) {
   const accept = html`<p>The other side accepts it on its page Images, or with this command:</p>
     ${command(`openstack image set --accept ${image.id}`)}`;
   const rows = [...new Set([...members.map((m) => m.member_id), ...behind.map(({ project }) => project)])].map(row);
-  return [rows, members.length ? accept : rows.length ? nothing : html`<p class="mut">It has no members.</p>`];
+  const unknown = 'The members of these versions could not be read. Open this dialog again to see them.';
+  const none = rows.length || unread.length ? nothing : html`<p class="mut">It has no members.</p>`;
+  return [rows, remarkOn(unread, unknown, 'Versions with unknown members'), members.length ? accept : none];
 }
 
 function sharingNotes({ image, former, open, remarks }) {
@@ -145,7 +150,13 @@ export function share(image) {
   const change = (answer, work) => {
     const { shown } = form;
     const readAll = () => Promise.all([optional(read()), reread([shown.image.id])]);
-    return workIn(form, (signal) => work(shown, signal).catch(askingAgain(answer)).finally(readAll));
+    return workIn(form, async (signal) => {
+      await work(shown, signal).catch(askingAgain(answer)).finally(readAll);
+      if (form.shown === shown) {
+        const help = 'Open it again to see who has the image.';
+        form.error = new Failure('The change was made, but this dialog could not read the new state.', { help });
+      }
+    });
   };
   const submit = (typed, element) =>
     change('Share', async (shown, signal) => {

@@ -119,6 +119,23 @@ def many_versions(me, partner):
     me.answer("Done")
 
 
+def members_that_cannot_be_read(me, partner):
+    hidden, listed = me.team.add("unread", b"old", os_hidden=True), me.team.add("unread", b"new")
+    me.team.call("POST", f"/v2/images/{hidden}/members", {"member": "auditors"})
+    me.fail_reads(f"{hidden}/members")
+    opens(me, listed, "Share")
+    asks(me, "The members of these versions could not be read")
+    me.check("it does not deny them", "It has no members" not in me.page.text())
+    me.picture("share-unread", narrow=True)
+    me.fail_reads("os_hidden=true&name=eq%3Aunread&owner=" + me.team.id)
+    me.fill("dialog [name=member]", partner.id)
+    me.click("Share", "dialog")
+    asks(me, "The change was made, but this dialog could not read the new state")
+    me.results.equal("and so it was", members(me.team, listed), [partner.id])
+    me.fail_reads(None)
+    me.answer("Done")
+
+
 def former_members(me, partner):
     image = me.team.offer("contract", partner, b"data")
     me.team.set(image, visibility="private")
@@ -132,7 +149,8 @@ def run(cluster, results):
     with browser.Browser() as b:
         me, partner = User(b, Team(cluster, "builds"), results).enter(), Team(cluster, "partner")
         for step in (rename, rename_meanwhile, publication_meanwhile, links_after_a_publication,
-                     hidden_version_that_is_open, member_of_a_hidden_version, many_versions, former_members):
+                     hidden_version_that_is_open, member_of_a_hidden_version, many_versions,
+                     members_that_cannot_be_read, former_members):
             if step.__name__ in sys.argv[1:] or not sys.argv[1:]:
                 results.note(step.__name__)
                 step(me, partner)

@@ -4062,6 +4062,7 @@ components:
         returning: {type: boolean, description: 'A way back from that cluster has run within a day, and has not ended.'}
         promoted_at: {type: [integer, 'null'], description: 'When the last promotion began, in microseconds since 1970.'}
         handed_back: {type: boolean, description: That promotion ended a way back.}
+        failed_over: {type: boolean, description: 'It did not, and no run has read that cluster since.'}
     MirrorMark:
       type: object
       required: [id, name, status, cluster, promoted, generation, from, whole, gone, gone_ms]

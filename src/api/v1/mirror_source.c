@@ -26,6 +26,8 @@ static json_t *render(const json_t *entry, int64_t now_us)
     json_set_int(source, "delay_ms", json_int(entry, "delay_ms", 0));
     json_set_bool(source, "returning", is_returning(entry, now_us));
     json_set_bool(source, "handed_back", json_bool(entry, "handed_back", false));
+    json_set_bool(source, "failed_over",
+                  !json_bool(entry, "ran", true) && !json_bool(entry, "handed_back", false));
     return source;
 }
 

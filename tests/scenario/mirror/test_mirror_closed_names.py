@@ -183,9 +183,11 @@ def open_names(east, west, forth, back, results):
 
 
 def doubtful_names(east, west, forth, back, results):
-    """After west's clean-up, a member that one site has added looks like one that the other has removed."""
+    """After west's clean-up, a member that one site has added looks like one that the other has removed.
+
+    West has none of the promoted images left, and the failback must still know that it is one."""
     cases = [Case("shared", (), ("publish", "add", "clean")), Case("shared", ("add",), ("publish", "clean"))]
-    fail_over(east, west, forth, [*cases, Case("shared", (), ())])
+    fail_over(east, west, forth, cases)
     for words, wanted, kind in ((["--dry-run"], 1, "problems"), ([], 1, "problems"), (["--promote"], 0, "notes")):
         code, result, _ = back.run("--adopt", "--yes", *words)
         results.equal(f"{words} fails unless it ends the failback", code, wanted)
@@ -193,6 +195,10 @@ def doubtful_names(east, west, forth, back, results):
     for case in cases:
         results.check(f"{case.name}: the new member stays",
                       any("added" in east.readers(version) for version in east.versions(case.name)))
+    code, _, said = forth.run("--adopt", "--yes")
+    results.check("west follows again", code == 0, said)
+    code, _, said = back.run("--adopt", "--promote", "--yes")
+    results.check("and no failback is left to end", code == 1 and "has promoted no images" in said, said)
 
 
 def body(_, results):

@@ -240,6 +240,8 @@ int mirror_survey(struct mirror *mi, struct err *err)
                        .err = err,
                        .failed_over = failed_over,
                        .pairs = {.cluster = mi->source.cluster, .mirrored = mirrored}};
+    s.pairs.returning =
+        json_bool(mirror_remembered(mi->m.history, mi->own.cluster), "failed_over", false);
     map_init(&s.known);
     struct worker w = migration_worker(&mi->m);
     int rv = list_both(&s, &w);

@@ -64,6 +64,16 @@ static bool is_rebuilt(const struct mirror *mi, json_t *failed_over)
     return open;
 }
 
+static bool has_rescued(const struct mirror *mi)
+{
+    for (size_t n = 0; n < mi->m.count; n++) {
+        if (mi->outcomes[n].rescued) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A promoted image keeps its mark for good, so a way back lasts only while it has work left. */
 static enum way_back find_part(const struct mirror *mi, json_t *failed_over)
 {
@@ -83,7 +93,9 @@ static enum way_back find_part(const struct mirror *mi, json_t *failed_over)
         return to_adopt ? WAY_BACK_SECOND_SITE : WAY_BACK_NONE;
     }
     bool begun = json_bool(ours, "returning", false);
-    return to_adopt || to_copy || begun ? WAY_BACK_FIRST_SITE : WAY_BACK_NONE;
+    /* Clean-ups may have deleted every image that the source has promoted. */
+    bool all_deleted = json_bool(theirs, "failed_over", false) && !has_rescued(mi);
+    return to_adopt || to_copy || begun || all_deleted ? WAY_BACK_FIRST_SITE : WAY_BACK_NONE;
 }
 
 /* --- the first site ------------------------------------------------------------------------- */
@@ -136,16 +148,6 @@ static int note_that_it_stays(const struct mirror *mi, struct worker *w, const c
     json_auto_t *record =
         json_pack("{s:s,s:{s:b}}", "source", mi->source.cluster, "image", MIRROR_STAYS, true);
     return state_store_base(&w->target, id, record, err);
-}
-
-static bool has_rescued(const struct mirror *mi)
-{
-    for (size_t n = 0; n < mi->m.count; n++) {
-        if (mi->outcomes[n].rescued) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static int plan_first_site(struct mirror *mi, struct worker *w, json_t *failed_over,

@@ -106,8 +106,10 @@ def restored(source, target, mirror, bodies, backup, results):
     with lib.Client(source, "host1") as client:
         client.delete(second)
     code, result, err = mirror.run("--delete-after", "0s")
-    results.equal("a restored source is reported", (code, result.get("new_generation"), codes(result, "problems"), err),
-                  (1, True, dict.fromkeys([second, *later], "source_restored"), ""))
+    results.equal("a restored source is reported", (code, result.get("new_generation"), codes(result, "problems")),
+                  (1, True, dict.fromkeys([second, *later], "source_restored")))
+    results.equal("standard error has a line for each of these images, and nothing else",
+                  sorted(line.split()[1] for line in err.splitlines()), sorted([second, *later]))
     withdrawn = bodies.pop(later[0])
     with lib.Client(target, target.names()[0]) as client:
         results.check("and deletes nothing", served(target, bodies) and client.download(later[0])[1] == withdrawn.sha256)

@@ -328,9 +328,10 @@ export function openUpload(files = [], restarts = null) {
     </div>
     ${form.file ? fileFields(form) : nothing}`;
   openForm('Upload image', form, text, 'Upload', async (signal) => {
-    const wanted = await wantedOf(form);
+    const confirmed = { ...form }; // the user can choose another file while the name is looked up
+    const wanted = await wantedOf(confirmed);
     throwIfStopped(signal);
-    await startUpload(form.file, form.found.mark, wanted, restarts);
+    await startUpload(confirmed.file, confirmed.found.mark, wanted, restarts);
   });
   if (files.length) {
     take(form, files);
@@ -376,7 +377,7 @@ export function openUrl() {
   const form = { ...blank(), address: '', checksum: '', unpack: false };
   const text = () => html`<p>The library downloads the image by itself; this page may be closed meanwhile.
     Further disks of an OVA, and a replacement, follow when it is open again.</p>${urlFields(form, offered)}`;
-  const run = async (signal) => startImport({ method: methodOf(form), ...(await wantedOf(form)) }, signal);
+  const run = async (signal) => startImport({ method: methodOf(form), ...(await wantedOf({ ...form })) }, signal);
   openForm('Import from URL', form, text, 'Import', run);
 }
 

@@ -117,6 +117,21 @@ def file_after_an_unfinished_one(me, _):
     me.results.equal("it does not get that upload's visibility", chosen, "private")
 
 
+def other_file_after_the_click(me, _):
+    """The hosts do not say whether the name is taken, so the dialog is still open when another file is dropped."""
+    me.page.js("""window.usualFetch = fetch, window.fetch = (url, init) =>
+      url.includes('name=eq%3Afirst') && !window.held
+        ? new Promise(() => (window.held = true)) : usualFetch(url, init)""")
+    choose_files(me.page, file_with(me, "first.raw", DISK))
+    me.need("window.held")
+    me.page.js("""(() => { const dataTransfer = new DataTransfer();
+      dataTransfer.items.add(new File([new Uint8Array(4096)], 'second.raw'));
+      document.querySelector('dialog footer .pri').click();
+      setTimeout(() => document.querySelector('dialog .drop').dispatchEvent(new DragEvent('drop', {dataTransfer})));
+    })()""")
+    has_images(me, "the name gets the file that was confirmed", "first", [md5(DISK)])
+
+
 def starting_over_forgets_a_wrong_format(me, _):
     path = file_with(me, "web.raw", DISK)
     choose_files(me.page, path)
@@ -340,7 +355,8 @@ STORIES = (starting_over_keeps_the_choices, starting_over_forgets_a_wrong_format
            starting_over_still_replaces, refused_before_any_data, retried_replacement, mistyped_further_disk,
            deleted_during_its_upload, canceled_import, packed_data_at_a_plain_url, namesake_without_data,
            further_disk_under_a_listed_name, disks_of_the_former_build, next_version_with_nothing_listed, plain_http,
-           canceled_chooser, same_file_again, file_after_an_unfinished_one)
+           canceled_chooser, same_file_again, file_after_an_unfinished_one,
+           other_file_after_the_click)
 
 
 def run(vendor, chosen, cluster, results):

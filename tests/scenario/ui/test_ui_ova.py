@@ -82,6 +82,7 @@ def check_ova(me, folder, sums):
         me.page.choose("If there are several disks", "Only the disk that I name")
         me.page.fill("Disk", disk)
         me.page.press("Upload")
+        me.page.wait("!document.querySelector('dialog')")
     has_disk(me, sums, "named", "qcow2")
     me.check("a wrong disk gets the names of the others", me.page.wait("document.querySelector('.up .note')?.innerText.includes('b.qcow2')", 30))
     me.page.press("Give up")

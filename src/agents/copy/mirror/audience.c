@@ -314,7 +314,7 @@ static void add_version(struct listing *l, const json_t *image, const char *owne
     json_object_update_existing(version, (json_t *)(uintptr_t)image);
     json_array_append_new(json_arr(entry, side), version);
     json_set_bool(entry, "has_history", published || json_bool(entry, "has_history", false));
-    /* Both sites have changed its readers, and the merged version no longer shows who did what. */
+    /* If both sites have changed its readers, the merge hides which site removed a reader. */
     if (outcome_of(l, image).conflict == MERGE_ACCESS) {
         json_set_bool(entry, "conflict", true);
     }
